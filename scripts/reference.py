@@ -36,6 +36,8 @@ USER_KEYS = {
 MANAGED_KEYS = {
     "mk.io/acme": ("Secret label", "`certificate`: the gateway serves and renews this [certificate](gateway.md#lets-encrypt)"),
     "mk.io/acme-server": ("Secret annotation", "the ACME server that issued the certificate"),
+    "mk.io/backup-record": ("ConfigMap label", "the [record of a backup destination](backup.md#what-the-cluster-records)"),
+    "mk.io/backup-request": ("Lease annotation", "another server asks the holder to interrupt its backup, or to cancel it"),
     "mk.io/certificate-expiry": ("`extra` of a SubjectAccessReview", "identifies a certificate, to detect a removed node"),
     "mk.io/exclusive-cpus": ("runtime annotation of a container", "its exclusive CPUs"),
     "mk.io/keep": ("annotation in an OCI index", "`false` lets the node garbage-collect the imported image"),

@@ -15,7 +15,7 @@ ALLOWED = {
     "volumes/trash_directory.cc": (r"fd\(\), id \+ kPin, 0", "a pin"),
     "volumes/trash_recovery.cc": (r"tree", "an unfinished copy of a pinned entry"),
     "mirror/copy_files.cc": (r"unfinished", "a new copy that no device has used"),
-    "backup/save.cc": (r"directory", "the copies of the server's own files for one backup"),
+    "backup/save.cc": (r"parent", "the copies of the server's own files for one backup"),
     "migration/plan.cc": (r"data \+ kMigrationScratch", "the scratch files of a migration"),
     "mirror/drbd.cc": (r'mark\("\w+"\)|former_helper_path\(\)', "marks and the helper script"),
     "kubelet/volumes/local_directory.cc": (r"records_ \+ volume_", "the record of a directory"),

@@ -118,44 +118,6 @@ TEST_CASE("a repository's password tells nothing of the others") {
   CHECK(destination.password_of("volumes/a") == id_of("secret/volumes/a"));
 }
 
-TEST_CASE("retention spares other clusters' backups and the last consistent one") {
-  using Indexes = std::set<std::size_t>;
-  const std::vector<Manifest> all{backup_of("other", ""), backup_of("former", ""), backup_of("own", ""),
-                                  backup_of("own", "torn"), backup_of("own", "torn")};
-  CHECK(expired_backups(all, {"own", "former"}, 1) == Indexes{1, 3});
-  CHECK(expired_backups(all, {"own", "former"}, 3) == Indexes{1});
-  CHECK(expired_backups(all, {"own"}, 3).empty());
-  CHECK(expired_backups(all, {"own", "former"}, 0).empty());
-}
-
-TEST_CASE("a snapshot that no backup names stays until retention deletes a later one") {
-  using Ids = std::vector<std::string>;
-  const std::vector<restic::Snapshot> all{{"foreign", {"cluster=other"}, "2027-01-01T00:00:00Z"},
-                                          {"undated", {"cluster=own"}, ""},
-                                          {"before", {"cluster=own"}, "2027-01-02T03:00:00.123456789+05:00"},
-                                          {"first", {"cluster=own"}, "2027-01-02T00:00:00Z"},
-                                          {"between", {"cluster=own"}, "2027-01-03T00:00:00Z"},
-                                          {"second", {"cluster=own"}, "2027-01-04T00:00:00Z"}};
-  const auto unused = [&all](const SnapshotUses& uses) { return unused_snapshots(all, uses, {"own"}); };
-  CHECK(unused({.kept = {"second"}}).empty());
-  CHECK(unused({.kept = {"second"}, .dropped = {"first"}}) == Ids{"first"});
-  CHECK(unused({.kept = {"second"}, .dropped = {"first"}, .expires = true}) == Ids{"before", "first"});
-  CHECK(unused({.kept = {"first"}, .dropped = {"first"}, .expires = true}).empty());
-  CHECK(unused({.kept = {"second"}, .dropped = {"missing"}, .expires = true}).empty());
-  // The node's clock was ahead for the expired backup.
-  CHECK(unused({.kept = {"first"}, .dropped = {"second"}, .expires = true}) == Ids{"before", "second"});
-}
-
-TEST_CASE("the base and the rejected staged copy of a readable backup are deleted") {
-  using Ids = std::vector<std::string>;
-  const std::vector<restic::Snapshot> all{{"base", {"cluster=own"}, "", "till"},
-                                          {"staged", {"cluster=own"}, "", "till-paused", "base"},
-                                          {"next", {"cluster=own"}, "", "till", "base"},
-                                          {"next staged", {"cluster=own"}, "", "till-paused", "next"}};
-  CHECK(unused_snapshots(all, {.kept = {"staged"}, .bases = {"base"}}, {"own"}) == Ids{"base"});
-  CHECK(unused_snapshots(all, {.kept = {"base"}, .bases = {"base"}}, {"own"}) == Ids{"staged"});
-}
-
 TEST_CASE("a manifest is read as it was written, and one with a foreign path or a newer format is refused") {
   Manifest manifest = backup_of("own", "torn");
   manifest.number = 7;

@@ -1,6 +1,6 @@
 #pragma once
 
-#include <set>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -17,12 +17,22 @@ inline constexpr char kAllData[] = "1/1";  // as the part that a check reads
 struct Listed {
   std::string snapshot;
   std::int64_t number = 0;
-  std::string time, site, server;
+  std::string time = {}, site = {}, server = {};
   std::int64_t volumes = 0, bytes = 0, problems = 0;
+  std::string repository = kSiteRepository;  // or a later generation of it
 
   bool fits(const Choice& choice) const {
     return (choice.number == 0 || number == choice.number) && (choice.until.empty() || time <= choice.until);
   }
+  // Numbers keep the order when a clock is wrong.
+  auto order() const { return std::tie(number, time); }
+};
+
+// What the site's repositories hold.
+struct Listing {
+  std::vector<std::string> repositories = {};  // the generations that exist, the oldest first
+  std::vector<Listed> backups = {};            // the oldest first
+  std::vector<Listed> unreadable = {};         // They have only a snapshot and a repository.
 };
 
 // The backups of one destination. A backup is a snapshot of the site's repository, whose manifest names
@@ -34,37 +44,26 @@ class Catalog {
           int kib_per_second = 0);
 
   const Destination& destination() const { return destination_; }
+  const FileStore& store() const { return *destination_.store(); }
+  bool is_stopped() const { return control_->stop; }
   restic::Restic program(const std::string& repository) const;
-  Result<void> ensure(const std::string& repository) const {
-    return destination_.ensure(repository, control_);
-  }
+  Result<void> ensure(const std::string& repository) const;
 
+  // kUnauthorized: the backups have another password.
+  Result<Listing> survey() const;
   Result<std::vector<Listed>> list() const;  // the oldest first; empty if there is no repository
   Result<Manifest> load(const Listed& backup) const;
-  // Adds the manifest to `directory`, and saves that as a backup. `is_damaged`: the site's repository is.
-  Result<void> save(const Manifest& manifest, const std::string& directory, bool is_damaged) const;
-  // The repositories in which a check has found damage, and which have not been read whole without an error
-  // since.
-  Result<std::set<std::string>> damaged() const;
+  // Adds the manifest to `directory`, saves that as a backup, and reads the manifest back.
+  Result<Listed> save(const Manifest& manifest, const std::string& directory,
+                      const std::string& repository) const;
 
-  struct Pruning {
-    std::set<std::string> own_clusters;
-    std::size_t keep = 0;
-    std::int64_t number = 0;         // a backup to delete, whoever made it
-    std::vector<Entry> in_use = {};  // by restores
-  };
-  // Deletes backups, and then the unused_snapshots(). Retention deletes no backup while one may be damaged.
-  Result<void> prune(const Pruning& pruning) const;
-  // Checks that each backup has its snapshots, and reads a part of all data, such as "3/10". It reads all of
-  // a damaged repository.
-  Result<void> check(const std::string& part) const;
+  // The paths of a repository's snapshots by their ids. That is much quicker than opening the repository.
+  Result<std::map<std::string, std::string>> snapshot_files(const std::string& repository) const;
+  // Leaves the backup's data to pruning.
+  Result<void> remove(const Listed& backup) const;
 
  private:
-  Result<std::vector<Manifest>> load_all(const std::vector<Listed>& listed) const;
-  Result<void> check_all_listed(const std::vector<Listed>& listed) const;
-  Result<void> prune_repository(const std::string& repository, const SnapshotUses& uses,
-                                const std::set<std::string>& own_clusters) const;
-  Result<void> record_damaged(const std::set<std::string>& repositories) const;
+  Result<std::vector<std::string>> site_repositories() const;
 
   Destination destination_;
   std::string cache_;

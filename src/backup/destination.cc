@@ -5,13 +5,16 @@
 #include <sys/statvfs.h>
 
 #include <algorithm>
+#include <set>
 
+#include "manifest.h"
 #include "mk/api/cron.h"
-#include "mk/api/encoding.h"
 #include "mk/backup/backup.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
 #include "mk/base/sys.h"
+#include "mk/host/propagation.h"
+#include "mk/pki/certificate.h"
 #include "mk/pki/sha256.h"
 #include "mk/snapshots/bucket.h"
 
@@ -64,9 +67,18 @@ Result<DestinationAddress> parse_sftp(std::string_view text) {
   return out;
 }
 
-dev_t device_of(const std::string& path) {
-  struct stat info {};
-  return sys::stat(path, &info) == 0 ? info.st_dev : 0;
+std::string device_of(const std::string& path) {
+  return host::mount_of(path).value_or(host::HoldingMount()).device;
+}
+
+// All programs of a job then use one login. The socket's path must be short, and only root can create its
+// directory.
+std::vector<std::string> shared_connection(const instance::Options& options, const std::string& address) {
+  constexpr char kSockets[] = "/run/mk/ssh";
+  if (!make_dirs("/run/mk").ok() || !make_dirs(kSockets, 0700).ok() || sys::access(kSockets, W_OK) != 0)
+    return {};
+  const std::string name = pki::sha256_hex(address + " " + options.backup_ssh_config).substr(0, 16);
+  return {"-oControlMaster=auto", "-oControlPersist=120", fmt::format("-oControlPath={}/{}", kSockets, name)};
 }
 
 Result<restic::Repository> bucket_repository(const instance::S3Settings& s3, const std::string& scratch) {
@@ -110,16 +122,15 @@ Result<DestinationAddress> DestinationAddress::parse(std::string_view text) {
   return out;
 }
 
-Result<Destination> Destination::open(const instance::Options& options, std::string password,
-                                      const std::string& scratch) {
-  if (options.backup_destination.empty())
-    return Error(Reason::kInvalid, "backups are off; set --backup-destination on a server");
-  MK_ASSIGN(const DestinationAddress address, DestinationAddress::parse(options.backup_destination));
+Result<Destination> Destination::open(const instance::Options& options, const std::string& text,
+                                      std::string password, const std::string& scratch) {
+  MK_ASSIGN(const DestinationAddress address, DestinationAddress::parse(text));
   Destination out;
   if (address.kind == DestinationAddress::Kind::kDirectory) {
     out = temporary(address.path, "");
   } else if (address.kind == DestinationAddress::Kind::kSftp) {
     std::vector<std::string> ssh{"-oBatchMode=yes", "-oConnectTimeout=20", "-oServerAliveInterval=20"};
+    std::ranges::copy(shared_connection(options, text), std::back_inserter(ssh));
     if (!address.port.empty()) ssh.push_back("-oPort=" + address.port);
     if (!options.backup_ssh_config.empty()) ssh.push_back("-F" + options.backup_ssh_config);
     const std::string host = replace_all(replace_all(address.host, "[", ""), "]", "");
@@ -135,7 +146,7 @@ Result<Destination> Destination::open(const instance::Options& options, std::str
     MK_ASSIGN(out.root_, bucket_repository(bucket.settings(), scratch));
     out.store_ = make_bucket_store(std::move(s3), scratch);
   }
-  out.text_ = options.backup_destination;
+  out.text_ = text;
   out.data_dir_ = options.data_dir;
   out.root_.password = std::move(password);
   return out;
@@ -150,7 +161,7 @@ Destination Destination::temporary(const std::string& directory, std::string pas
 }
 
 std::string Destination::password_of(const std::string& name) const {
-  if (name == kSiteRepository) return root_.password;
+  if (first_generation(name) == kSiteRepository) return root_.password;
   pki::Sha256 hash;
   hash.update(root_.password + "/" + name);
   return hash.hex();
@@ -166,23 +177,38 @@ Result<bool> Destination::has(const std::string& name) const {
   return config.error();
 }
 
-Result<void> Destination::check_writable() const {
+std::pair<std::string, std::string> Destination::disk() const {
+  struct statvfs status {};
+  if (directory_.empty() || sys::statvfs(directory_, &status) != 0) return {};
+  return {host::mount_of(directory_).value_or(host::HoldingMount()).point,
+          fmt::format("{:x}-{}", status.f_fsid, status.f_blocks)};
+}
+
+bool Destination::is_full() const {
+  struct statvfs status {};
+  return !directory_.empty() && sys::statvfs(directory_, &status) == 0 &&
+         std::uint64_t{status.f_bavail} * status.f_frsize < kDestinationFreeMin;
+}
+
+Result<void> Destination::check_mounted() const {
   if (directory_.empty()) return ok();
-  const dev_t device = device_of(directory_ + "/.");
-  if (device == 0)
+  const std::string device = device_of(directory_ + "/.");
+  if (device.empty())
     return Error(Reason::kNotFound,
                  "the directory " + directory_ + " does not exist; plug in and mount its disk, or create it");
   const bool is_chosen =
-      is_temporary() || file_exists(directory_ + kSameDiskMark) || file_exists(directory_ + "/site/config");
+      is_temporary() || file_exists(directory_ + kSameDiskMark) || file_exists(directory_ + "/site");
   if (!is_chosen && (device == device_of("/") || device == device_of(data_dir_)))
     return Error(Reason::kNotFound,
                  fmt::format("{0} is on this machine's own disk, so its disk is probably not mounted. If "
                              "this is the disk that you want, create the file {0}{1}",
                              directory_, kSameDiskMark));
-  struct statvfs disk {};
-  if (sys::statvfs(directory_, &disk) == 0 &&
-      std::uint64_t{disk.f_bavail} * disk.f_frsize < kDestinationFreeMin)
-    return Error(Reason::kServiceUnavailable, "the disk of " + directory_ + " is full");
+  return ok();
+}
+
+Result<void> Destination::check_writable() const {
+  MK_TRY(check_mounted());
+  if (is_full()) return Error(Reason::kServiceUnavailable, "the disk of " + directory_ + " is full");
   return ok();
 }
 
@@ -191,56 +217,31 @@ Result<void> Destination::ensure(const std::string& name,
   MK_ASSIGN(const bool exists, has(name));
   if (exists) return ok();
   MK_TRY(check_writable());
+  MK_ASSIGN(const auto snapshots, store_->list(name + "/snapshots"));
   MK_ASSIGN(const auto index, store_->list(name + "/index"));
-  if (!index.empty())
-    return Error(Reason::kInternalError,
-                 fmt::format("the repository {} in {} has lost its file config; move the repository away",
-                             name, text_));
+  if (!index.empty() || !snapshots.empty())
+    return Error(Reason::kInvalid, fmt::format("restic's repository {} has lost its file config", name));
   // An interrupted creation leaves a key that protects nothing.
   MK_ASSIGN(const auto keys, store_->list(name + "/keys"));
   for (const FileStore::File& key : keys) MK_TRY(store_->remove(name + "/keys/" + key.name));
   return restic::Restic(repository(name), "", control).init();
 }
 
-std::string password_path(const instance::Options& options) {
-  return options.paths().backup() + "/password";
-}
-
-std::string password_shown_mark(const instance::Options& options) {
-  return options.paths().backup() + "/password-shown";
-}
-
-Result<std::string> read_password(const instance::Options& options) {
-  const bool is_given = !options.backup_password_file.empty();
-  const auto bytes =
-      read_foreign_file(is_given ? options.backup_password_file : password_path(options), 4096);
-  if (!bytes.ok() && !is_given && bytes.error().is(Reason::kNotFound))
-    return Error(Reason::kNotFound,
-                 "this machine has no backup password; give it with --backup-password-file");
-  if (!bytes.ok())
-    return Error(Reason::kInvalid, "cannot read the backup password: " + bytes.error().message());
-  const std::string text = api::file_to_utf8(*bytes).value_or(*bytes);
-  if (trim(text).empty() || text.find('\0') != std::string::npos)
-    return Error(Reason::kInvalid, "the file of the backup password is empty or not text");
-  return std::string(trim(text));
-}
-
-Result<std::string> show_password(const instance::Options& options) {
-  MK_ASSIGN(std::string password, read_password(options));
-  if (file_exists(options.paths().backup())) MK_TRY(write_file(password_shown_mark(options), "", 0600));
-  return password;
-}
-
-Result<restic::Repository> repository_of(const instance::Options& options, const std::string& name) {
+Result<restic::Repository> repository_of(const instance::Options& options, const std::string& address,
+                                         const std::string& name) {
+  if (std::ranges::count(options.backup_destinations, address) == 0)
+    return Error(Reason::kForbidden, "this node has no such backup destination");
   MK_ASSIGN(const Destination destination,
-            Destination::open(options, "", options.paths().backup() + "/transit"));
+            Destination::open(options, address, "", options.paths().backup() + "/transit"));
   return destination.repository(name);
 }
 
 Result<void> check_settings(const instance::Options& options) {
   constexpr int kPauseSecondsMax = 3600;
-  if (options.backup_retention < 0 || options.backup_bandwidth < 0)
-    return Error(Reason::kInvalid, "--backup-retention and --backup-bandwidth must not be negative");
+  if (std::min({options.backup_retention, options.backup_retention_weekly, options.backup_retention_monthly,
+                options.backup_bandwidth}) < 0)
+    return Error(Reason::kInvalid,
+                 "--backup-retention, its -weekly and -monthly, and --backup-bandwidth must not be negative");
   if (options.backup_pause_seconds < 0 || options.backup_pause_seconds > kPauseSecondsMax)
     return Error(Reason::kInvalid, "--backup-pause-seconds must be between 0 and 3600");
   if (!options.backup_ssh_config.empty() &&
@@ -249,7 +250,12 @@ Result<void> check_settings(const instance::Options& options) {
   if (auto schedule = api::CronSchedule::parse(options.backup_schedule_cron);
       !schedule.ok() && !options.backup_schedule_cron.empty())
     return std::move(schedule).error().wrap("--backup-schedule-cron");
-  if (!options.backup_destination.empty()) MK_TRY(DestinationAddress::parse(options.backup_destination));
+  std::set<std::string> places;
+  for (const std::string& text : options.backup_destinations) {
+    MK_ASSIGN(const DestinationAddress address, DestinationAddress::parse(text));
+    if (!places.insert(address.host + " " + address.port + " " + address.path).second)
+      return bad_destination("names one place twice");
+  }
   return ok();
 }
 

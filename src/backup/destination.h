@@ -26,8 +26,8 @@ struct DestinationAddress {
 class Destination {
  public:
   // `scratch` is a private directory. `password` is that of the site's repository.
-  static Result<Destination> open(const instance::Options& options, std::string password,
-                                  const std::string& scratch);
+  static Result<Destination> open(const instance::Options& options, const std::string& text,
+                                  std::string password, const std::string& scratch);
   // A directory of this server, which needs no check of its disk.
   static Destination temporary(const std::string& directory, std::string password);
 
@@ -37,8 +37,16 @@ class Destination {
   std::string password_of(const std::string& name) const;
   restic::Repository repository(const std::string& name) const;
 
+  // The mount point and a fingerprint of the file system that holds a directory; both "" for other kinds.
+  std::pair<std::string, std::string> disk() const;
+  bool is_directory() const { return !directory_.empty(); }
+  // Only a directory tells this.
+  bool is_full() const;
+
   Result<bool> has(const std::string& name) const;
-  // Fails for a directory that is full, or that seems to be the mount point of a missing disk.
+  // Fails for a directory that seems to be the mount point of a missing disk.
+  Result<void> check_mounted() const;
+  // The same, and fails for one that is full.
   Result<void> check_writable() const;
   // Creates the repository unless it exists.
   Result<void> ensure(const std::string& name, const std::shared_ptr<restic::Control>& control) const;
@@ -48,10 +56,5 @@ class Destination {
   restic::Repository root_;
   std::shared_ptr<FileStore> store_;
 };
-
-// --backup-password-file, or the one in the data directory. kNotFound: there is neither.
-Result<std::string> read_password(const instance::Options& options);
-std::string password_path(const instance::Options& options);
-std::string password_shown_mark(const instance::Options& options);
 
 }  // namespace mk::backup

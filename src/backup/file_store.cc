@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 
 #include <algorithm>
+#include <filesystem>
 #include <fstream>
 
 #include "mk/base/files.h"
@@ -60,10 +61,17 @@ class DirectoryStore : public FileStore {
 
   Result<std::vector<File>> list(const std::string& directory) const override {
     std::vector<File> out;
-    struct stat info {};
-    for (const std::string& name : names_in(root_ + directory))
-      if (sys::stat(root_ + directory + "/" + name, &info) == 0 && S_ISREG(info.st_mode))
-        out.push_back({name, info.st_size});
+    std::error_code failed;
+    const std::string path = root_ + directory;
+    for (std::filesystem::directory_iterator each(c_string(path), failed), end; !failed && each != end;
+         each.increment(failed)) {
+      struct stat info {};
+      const bool is_readable = sys::stat(each->path().string(), &info) == 0;
+      if (is_readable ? S_ISREG(info.st_mode) : errno != ENOENT)
+        out.push_back({each->path().filename().string(), info.st_size});
+    }
+    if (failed && failed != std::errc::no_such_file_or_directory)
+      return Error(Reason::kServiceUnavailable, "list " + path + ": " + failed.message());
     return out;
   }
 
@@ -139,9 +147,12 @@ class SftpStore : public FileStore {
   Result<void> write(const std::string& path, const std::string& bytes) const override {
     const TransitFile transit(scratch_);
     MK_TRY(transit.fill(bytes));
-    MK_TRY(run(fmt::format("-mkdir \"{0}\"\nput -f \"{1}\" \"{2}.part\"\nrename \"{2}.part\" \"{2}\"\n",
-                           parent_of(root_ + path), transit.path(), root_ + path)));
-    return ok();
+    const auto done =
+        run(fmt::format("-mkdir \"{0}\"\nput -f \"{1}\" \"{2}.part\"\nrename \"{2}.part\" \"{2}\"\n",
+                        parent_of(root_ + path), transit.path(), root_ + path));
+    if (done.ok()) return ok();
+    (void)remove(path + ".part");  // The write's error says more.
+    return done.error();
   }
 
   Result<std::vector<File>> list(const std::string& directory) const override {
@@ -160,8 +171,8 @@ class SftpStore : public FileStore {
   }
 
   Result<void> remove(const std::string& path) const override {
-    MK_TRY(run(fmt::format("rm \"{}\"\n", root_ + path)));
-    return ok();
+    const auto done = run(fmt::format("rm \"{}\"\n", root_ + path));
+    return done.ok() || done.error().message().ends_with("No such file or directory") ? ok() : done.error();
   }
 
  private:
@@ -188,6 +199,10 @@ class SftpStore : public FileStore {
 };
 
 }  // namespace
+
+bool is_content_name(std::string_view name) {
+  return name.size() == 64 && name.find_first_not_of("0123456789abcdef") == std::string_view::npos;
+}
 
 std::shared_ptr<FileStore> make_directory_store(std::string root) {
   return std::make_shared<DirectoryStore>(std::move(root));

@@ -24,9 +24,12 @@ class FileStore {
       const std::string& path) const = 0;  // kNotFound; at most restic::kFileMax bytes
   virtual Result<void> write(const std::string& path, const std::string& bytes) const = 0;  // atomic
   virtual Result<std::vector<File>> list(
-      const std::string& directory) const = 0;  // empty if it does not exist
-  virtual Result<void> remove(const std::string& path) const = 0;
+      const std::string& directory) const = 0;                     // empty if it does not exist
+  virtual Result<void> remove(const std::string& path) const = 0;  // It need not exist.
 };
+
+// restic names each file except `config` by the SHA-256 of its content.
+bool is_content_name(std::string_view name);
 
 std::shared_ptr<FileStore> make_directory_store(std::string root);
 // `scratch` is a private directory for files in transit.

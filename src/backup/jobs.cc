@@ -10,9 +10,11 @@
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/log.h"
-#include "mk/snapshots/places.h"
+#include "mk/base/strings.h"
 #include "operation_steps.h"
 #include "planning.h"
+#include "pruning.h"
+#include "repair.h"
 #include "restore.h"
 #include "save.h"
 
@@ -41,77 +43,142 @@ Result<void> check_not_copy(const Run& run) {
                "this cluster is a copy of one that still runs, so it does not change the backups");
 }
 
-// `number` is a backup to delete; 0 applies the retention.
-rt::Task<Result<void>> prune(const Run& run, Catalog catalog, std::int64_t number) {
-  run.show("deleting old backups");
-  const instance::Options& options = run.server.options;
-  const auto former = snapshots::former_cluster_ids(options.paths());
-  Catalog::Pruning pruning{{former.begin(), former.end()},
-                           number == 0 ? static_cast<std::size_t>(options.backup_retention) : 0,
-                           number};
-  pruning.own_clusters.insert(run.server.files.cluster_id);
-  pruning.in_use = read_pending_images(run);
-  MK_CO_TRY(co_await settle_holds(run));
-  MK_CO_ASSIGN(const auto operations, co_await unfinished_operations(run));
-  for (const Operation& operation : operations)
-    for (const volumes::Item& item : operation.status.items)
-      if (operation.spec.type == volumes::OperationType::kRestore) pruning.in_use.push_back(entry_of(item));
-  co_return co_await run.blocking([catalog, pruning] { return catalog.prune(pruning); });
+void note_newest(DestinationStatus& status, const Ledger& ledger) {
+  status.newest = ledger.manifests.empty() ? std::nullopt : std::optional(ledger.manifests.back());
 }
 
-rt::Task<Result<void>> try_backup(const Run& run, Status& status, bool only_if_due) {
-  MK_CO_TRY(check_not_copy(run));
-  run.show("the list of backups");
-  MK_CO_ASSIGN(const Catalog catalog, co_await run.open_catalog());
-  MK_CO_ASSIGN(const auto previous, co_await newest_backup(run, catalog));
+rt::Task<Result<void>> try_backup(const Run& run, DestinationStatus& status, bool only_if_due,
+                                  const Status& all) {
+  MK_CO_ASSIGN(Ledger ledger, co_await open_ledger(run, status.address));
   const api::Seconds now{std::chrono::seconds(run.server.process.now_seconds())};
   const std::string& own = run.server.files.cluster_id;
-  if (previous && status.newest && status.newest->cluster == own)
-    status.other_writer = previous->cluster == own ? "" : previous->server;
-  if (previous) status.newest = previous->summary();
-  // A backup from the future has a wrong time, and does not count.
-  if (only_if_due && previous && status.other_writer.empty() && previous->time <= run.now() &&
-      status.due(1, now) > now)
-    co_return ok();
-  MK_CO_ASSIGN(const auto damaged, co_await run.blocking([catalog] { return catalog.damaged(); }));
-  const auto saved = co_await save_backup(run, catalog, previous, damaged);
-  if (saved.ok()) {
-    status.newest = saved->summary();
-    kLog.info("made a backup", "number", saved->number, "destination", catalog.destination().text());
+  if (!ledger.manifests.empty()) {
+    const Manifest& previous = ledger.manifests.back();
+    if (status.newest && status.newest->cluster == own)
+      status.other_writer = previous.cluster == own ? "" : previous.server;
+    note_newest(status, ledger);
+    // A backup from the future has a wrong time, and does not count.
+    if (only_if_due && status.other_writer.empty() && previous.time <= run.now() &&
+        all.due(status, 1, now) > now && !ledger.record.needs_repair())
+      co_return co_await save_record(run, ledger.record);
   }
-  // After a failure too, because a lower retention is the remedy for a full destination.
-  const auto pruned = co_await prune(run, catalog, 0);
+  const auto saved = co_await save_backup(run, ledger);
+  if (saved.ok()) {
+    note_newest(status, ledger);
+    kLog.info("made a backup", "number", saved->number, "destination", status.address);
+  } else {
+    if (!ledger.listing.repositories.empty())
+      (void)co_await save_record(run, ledger.record);  // That error says more.
+    co_return saved.error();
+  }
+  const auto pruned = co_await prune(run, ledger, {});
   // The lock of a machine that was switched off during a job expires after half an hour.
   if (!pruned.ok() && pruned.error().is(Reason::kConflict))
     kLog.info("a locked repository is pruned after the next backup", "why", pruned.error().message());
-  else if (saved.ok())
+  else
     status.prune_error = error_text(pruned);
-  if (!saved.ok()) co_return saved.error();
-  if (!damaged.contains(kSiteRepository)) co_return ok();
-  // A scheduled job goes on to its check, which may find the repository repaired.
-  if (status.check_error.empty()) status.check_error = damage_warning(kSiteRepository);
-  co_return only_if_due ? ok() : Error(Reason::kInternalError, damage_warning(kSiteRepository));
+  co_return ok();
 }
 
-rt::Task<Result<api::Json>> back_up(const Run& run, Status& status, bool only_if_due) {
-  const auto done = co_await try_backup(run, status, only_if_due);
-  if (!run.server.options.backup_destination.empty() && !run.server.options.is_copy)
-    status.backup_error = error_text(done);
+rt::Task<Result<api::Json>> back_up(const Run& run, DestinationStatus& status, bool only_if_due,
+                                    const Status& all) {
+  MK_CO_TRY(check_not_copy(run));
+  const auto done = co_await try_backup(run, status, only_if_due, all);
+  status.backup_error = error_text(done);
   MK_CO_TRY(done);
   co_return job_result(status.newest->entries, status.newest->number);
 }
 
-rt::Task<Result<api::Json>> check(const Run& run, Status& status, bool reads_all) {
-  MK_CO_ASSIGN(const Catalog catalog, co_await run.open_catalog());
-  run.show("reading the backups");
+// The result is that of the first destination that has got a backup. With several, `destinations` has each
+// one's result or error.
+rt::Task<Result<api::Json>> back_up_everywhere(const Run& run, Status& status, Request& request) {
+  std::optional<Result<api::Json>> out;
+  api::JsonArray all;
+  for (DestinationStatus& destination : status.destinations) {
+    const auto result = co_await back_up(run, destination, false, status);
+    all.push_back(result.ok() ? *result : api::JsonObject{{"error", result.error().message()}});
+    api::set(all.back(), "destination", api::text(destination.address));
+    if (!out || (!out->ok() && result.ok())) out = result;
+  }
+  if (all.size() > 1 && out->ok()) api::set(**out, "destinations", std::move(all));
+  for (const DestinationRecord& record : (co_await read_records(run, true)).value_or(status.records))
+    if (const std::string problems = describe_problems(record); !problems.empty())
+      request.notes.push_back(problems);
+  co_return *out;
+}
+
+// The record has the damage, so the status keeps only the other failures.
+rt::Task<Result<void>> check(const Run& run, DestinationStatus& status, bool reads_all) {
+  auto ledger = co_await open_ledger(run, status.address);
+  Result<void> checked = ledger.ok() ? ok() : ledger.error();
+  if (ledger.ok() && ledger->listing.repositories.empty())
+    checked = Error(Reason::kNotFound, status.address + " holds no backup");
   const std::string part =
       reads_all ? kAllData : fmt::format("{}/{}", status.checks % kCheckParts + 1, kCheckParts);
-  const auto checked = co_await run.blocking([catalog, part] { return catalog.check(part); });
+  if (checked.ok()) checked = co_await check_destination(run, *ledger, part);
   status.check_error = error_text(checked);
   if (checked.ok() || reads_all) status.checked = run.now();
   MK_CO_TRY(checked);
   ++status.checks;
+  if (const std::string problems = describe_problems(ledger->record); !problems.empty())
+    co_return Error(Reason::kInvalid, problems);
+  co_return ok();
+}
+
+rt::Task<Result<api::Json>> check_everywhere(const Run& run, Status& status, Request& request) {
+  std::vector<std::string> errors;
+  for (DestinationStatus& destination : status.destinations)
+    if (const auto checked = co_await check(run, destination, true); !checked.ok())
+      errors.push_back((status.destinations.size() > 1 ? destination.address + ": " : "") +
+                       checked.error().message());
+  if (!errors.empty()) co_return Error(Reason::kInternalError, join(errors, "; "));
+  for (const DestinationRecord& record : (co_await read_records(run, true)).value_or(status.records))
+    for (const Damage& each : record.damage)
+      request.notes.push_back(record.address + ": " + describe_damage(each));
+  api::Json out = job_result({});
+  if (!request.notes.empty()) api::set(out, "exception", ", except for the damage that was accepted");
+  co_return out;
+}
+
+// Backups of earlier releases may have one number in two destinations.
+rt::Task<Result<api::Json>> delete_backup(const Run& run, Status& status, std::int64_t number) {
+  if (number < 1) co_return Error(Reason::kInvalid, "a backup is deleted by its number");
+  std::optional<Ledger> found;
+  Error failure(Reason::kNotFound, fmt::format("there is no backup {}; `mk backup list` shows them", number));
+  for (const DestinationStatus& destination : status.destinations) {
+    auto ledger = co_await open_ledger(run, destination.address);
+    if (!ledger.ok()) failure = ledger.error();
+    if (!ledger.ok() || (std::ranges::count(ledger->record.backups, number, &KnownBackup::number) == 0 &&
+                         std::ranges::count(ledger->listing.backups, number, &Listed::number) == 0))
+      continue;
+    if (found)
+      co_return Error(
+          Reason::kConflict,
+          fmt::format("two destinations have a backup {}; delete it on a server that has only one of them",
+                      number));
+    found = std::move(*ledger);
+  }
+  if (!found) co_return failure;
+  const auto pruned = co_await prune(run, *found, {.number = number});
+  note_newest(*std::ranges::find(status.destinations, found->record.address, &DestinationStatus::address),
+              *found);
+  MK_CO_TRY(pruned);
   co_return job_result({});
+}
+
+rt::Task<Result<api::Json>> accept_losses(const Run& run, Status& status, Request& request) {
+  std::size_t failures = 0;
+  std::vector<std::string> accepted;
+  for (const DestinationStatus& destination : status.destinations) {
+    const auto lost = co_await accept_loss(run, destination.address);
+    if (lost.ok()) {
+      accepted.insert(accepted.end(), lost->begin(), lost->end());
+      continue;
+    }
+    if (++failures == status.destinations.size()) co_return lost.error();
+    request.notes.push_back(destination.address + " is left as it is: " + lost.error().message());
+  }
+  co_return api::Json(api::JsonObject{{"accepted", api::texts(accepted)}});
 }
 
 Result<void> begin_request(Request& request) {
@@ -169,6 +236,7 @@ rt::Task<Result<api::Json>> restore_node(const Run& run, Status& status, Request
     const auto waiting = std::ranges::find(status.images, entry.node, &Entry::node);
     if (entry.volume.empty()) entry.error = waiting == status.images.end() ? "" : waiting->error;
   }
+  missing.entries.insert(missing.entries.end(), chosen.missing.begin(), chosen.missing.end());
   co_return co_await follow_operations(run, request, std::move(missing.operations),
                                        std::move(missing.entries));
 }
@@ -226,13 +294,16 @@ rt::Task<Result<api::Json>> operate_on_volumes(const Run& run, Status& status, R
     MK_CO_ASSIGN(operation, co_await drive(run, operation, Reach::kApi));
     operations.push_back(std::move(operation));
   }
-  co_return co_await follow_operations(run, request, std::move(operations), {});
+  std::vector<Entry> missing;
+  for (const volumes::Item& item : plan.missing) missing.push_back(entry_of(item));
+  co_return co_await follow_operations(run, request, std::move(operations), std::move(missing));
 }
 
 }  // namespace
 
 bool is_job_verb(std::string_view verb) {
-  return verb == "now" || verb == "check" || verb == "delete" || is_volume_verb(verb);
+  return verb == "now" || verb == "check" || verb == "delete" || verb == "accept-loss" ||
+         is_volume_verb(verb);
 }
 
 bool is_volume_verb(std::string_view verb) {
@@ -242,26 +313,22 @@ bool is_volume_verb(std::string_view verb) {
 rt::Task<Result<api::Json>> run_requested_job(const Run& run, Status& status, Request& request) {
   if (is_volume_verb(request.verb)) co_return co_await operate_on_volumes(run, status, request);
   MK_CO_TRY(begin_request(request));
-  if (request.verb == "now") co_return co_await back_up(run, status, false);
-  if (request.verb == "check") co_return co_await check(run, status, true);
+  MK_CO_TRY(check_backups_on(run.server.options));
+  if (request.verb == "now") co_return co_await back_up_everywhere(run, status, request);
+  if (request.verb == "check") co_return co_await check_everywhere(run, status, request);
   MK_CO_TRY(check_not_copy(run));
-  if (api::num(request.body, "number") < 1)
-    co_return Error(Reason::kInvalid, "a backup is deleted by its number");
-  MK_CO_ASSIGN(const Catalog catalog, co_await run.open_catalog());
-  MK_CO_TRY(co_await newest_backup(run, catalog));  // refuses another cluster's backups
-  MK_CO_TRY(co_await prune(run, catalog, api::num(request.body, "number")));
-  MK_CO_ASSIGN(const auto newest, co_await newest_backup(run, catalog));
-  status.newest = newest ? std::optional(newest->summary()) : std::nullopt;
-  co_return job_result({});
+  if (request.verb == "accept-loss") co_return co_await accept_losses(run, status, request);
+  co_return co_await delete_backup(run, status, api::num(request.body, "number"));
 }
 
-rt::Task<Result<api::Json>> run_scheduled_job(const Run& run, Status& status) {
-  MK_CO_ASSIGN(api::Json result, co_await back_up(run, status, true));
-  const auto checked = rt::parse_time(status.checked);
+rt::Task<Result<api::Json>> run_scheduled_job(const Run& run, Status& status,
+                                              DestinationStatus& destination) {
+  MK_CO_ASSIGN(api::Json result, co_await back_up(run, destination, true, status));
+  const auto checked = rt::parse_time(destination.checked);
   const rt::WallTime now = run.server.process.clock->now();
-  // The status has the check's result. Only a check of all data can show that an earlier failure has ended.
-  if (!checked || *checked > now || now - *checked >= kCheckInterval)
-    (void)co_await check(run, status, !status.check_error.empty());
+  // The status has the check's result.
+  if (!checked || *checked > now || now - *checked >= kCheckInterval || !destination.check_error.empty())
+    (void)co_await check(run, destination, false);
   co_return result;
 }
 

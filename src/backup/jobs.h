@@ -11,7 +11,7 @@ namespace mk::backup {
 
 // mk's commands build the request.
 struct Request {
-  std::string verb;  // now, check, delete, restore, move or undelete
+  std::string verb;  // now, check, delete, accept-loss, restore, move or undelete
   api::Json body;
   bool is_dry_run = false;
   // A request can be withdrawn until it begins to create its VolumeOperations.
@@ -24,7 +24,7 @@ bool is_volume_verb(std::string_view verb);
 rt::Task<Result<api::Json>> run_requested_job(const Run& run, Status& status, Request& request);
 
 // Makes a backup unless another server has made it, and reads a tenth of the backups back once a week.
-rt::Task<Result<api::Json>> run_scheduled_job(const Run& run, Status& status);
+rt::Task<Result<api::Json>> run_scheduled_job(const Run& run, Status& status, DestinationStatus& destination);
 
 // Continues the restores of images and the VolumeOperations that are not finished.
 rt::Task<Result<api::Json>> run_pending_jobs(const Run& run, Status& status, Reach reach,

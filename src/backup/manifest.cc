@@ -6,7 +6,6 @@
 
 #include "mk/api/record.h"
 #include "mk/base/strings.h"
-#include "mk/rt/clock.h"
 #include "mk/snapshots/snapshots.h"
 
 namespace mk::backup {
@@ -50,7 +49,8 @@ api::Json Manifest::to_json() const {
                          {"cluster", cluster},
                          {"server", server},
                          {"entries", std::move(listed)},
-                         {"excluded", api::texts(excluded)}};
+                         {"excluded", api::texts(excluded)},
+                         {"deleted", api::record::encode(deleted)}};
 }
 
 Result<Manifest> Manifest::from_json(const api::Json& json) {
@@ -63,58 +63,40 @@ Result<Manifest> Manifest::from_json(const api::Json& json) {
     MK_ASSIGN(Entry entry, Entry::from_json(each));
     out.entries.push_back(std::move(entry));
   }
+  for (const api::Json& each : api::list(json, "deleted")) {
+    MK_ASSIGN(Entry entry, Entry::from_json(each));
+    out.deleted.push_back(std::move(entry));
+  }
   return out;
 }
 
 Manifest Manifest::summary() const {
   Manifest out = *this;
-  for (Entry& entry : out.entries) entry.volume_object = entry.claim_object = nullptr;
+  for (auto* list : {&out.entries, &out.deleted})
+    for (Entry& entry : *list) entry.volume_object = entry.claim_object = nullptr;
   return out;
 }
 
-std::set<std::size_t> expired_backups(const std::vector<Manifest>& all,
-                                      const std::set<std::string>& own_clusters, std::size_t keep) {
-  std::set<std::size_t> out;
-  if (keep == 0 || all.empty()) return out;
-  std::set<std::string> wanted;  // the repositories whose newest consistent snapshot is still to be found
-  for (const Entry& entry : all.back().entries) wanted.insert(entry.repository);
-  std::size_t own = 0;
-  for (std::size_t i = all.size(); i-- > 0;) {
-    bool is_needed = false;
-    for (const Entry& entry : all[i].entries)
-      if (!entry.snapshot.empty() && entry.inconsistency.empty() && wanted.erase(entry.repository) > 0)
-        is_needed = true;
-    if (own_clusters.contains(all[i].cluster) && ++own > keep && !is_needed) out.insert(i);
-  }
+std::vector<const Entry*> Manifest::copies() const {
+  std::vector<const Entry*> out;
+  for (const auto* list : {&entries, &deleted})
+    for (const Entry& entry : *list)
+      if (!entry.snapshot.empty()) out.push_back(&entry);
   return out;
 }
 
-std::vector<std::string> unused_snapshots(const std::vector<restic::Snapshot>& all, const SnapshotUses& uses,
-                                          const std::set<std::string>& own_clusters) {
-  const auto is_own = [&](const restic::Snapshot& each) {
-    return own_clusters.contains(each.tag("cluster"));
-  };
-  std::set<rt::WallTime> named_times;
-  bool has_expired = false;
-  for (const restic::Snapshot& each : all) {
-    if (!is_own(each) || (!uses.kept.contains(each.id) && !uses.dropped.contains(each.id))) continue;
-    named_times.insert(rt::parse_time(each.time).value_or(rt::WallTime::min()));
-    has_expired = has_expired || (uses.expires && !uses.kept.contains(each.id));
-  }
-  std::vector<std::string> out;
-  for (const restic::Snapshot& each : all) {
-    if (uses.kept.contains(each.id)) continue;
-    // Only the snapshot of a staged copy has a parent from another host, which is the base of the same
-    // backup.
-    const auto parent = std::ranges::find(all, each.parent, &restic::Snapshot::id);
-    const bool is_staged = parent != all.end() && parent->host != each.host;
-    const bool is_temporary = uses.bases.contains(is_staged ? each.parent : each.id);
-    const bool is_outdated =
-        has_expired && rt::parse_time(each.time).value_or(rt::WallTime::max()) < *named_times.begin();
-    if (uses.dropped.contains(each.id) || (is_own(each) && (is_temporary || is_outdated)))
-      out.push_back(each.id);
-  }
-  return out;
+// The name of a node may have dots, but the uid that follows it has none.
+std::string first_generation(const std::string& repository) {
+  const auto dot = repository.rfind('.');
+  return dot != std::string::npos && parse_int(repository.substr(dot + 1)) ? repository.substr(0, dot)
+                                                                           : repository;
+}
+
+std::string next_generation(const std::string& repository) {
+  const std::string first = first_generation(repository);
+  const std::int64_t present =
+      first == repository ? 1 : parse_int(repository.substr(first.size() + 1)).value_or(1);
+  return first + "." + std::to_string(std::clamp<std::int64_t>(present, 1, INT32_MAX) + 1);
 }
 
 }  // namespace mk::backup

@@ -1,7 +1,6 @@
 #pragma once
 
 #include <cstdint>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -24,6 +23,7 @@ struct Entry {
   std::string skipped = {};                         // why a restore has left it out on purpose
   std::string machine = {};                         // Machine::id of `node`; v1.37.3+mk.3 has recorded none
   std::string trash_entry = {};                     // in an undelete, instead of a snapshot
+  std::int64_t deleted_seconds = 0;                 // how long its claim has been gone
   api::Json volume_object = {}, claim_object = {};  // the claim's is null if the volume was not bound
 
   std::string subject() const;  // "volume claim shop/db", or "images of node till"
@@ -53,6 +53,7 @@ struct Entry {
     field("sparse", &Entry::is_sparse);
     field("fromServer", &Entry::is_from_server);
     field("trashEntry", &Entry::trash_entry);
+    field("deletedSeconds", &Entry::deleted_seconds);
   }
 };
 
@@ -65,28 +66,18 @@ struct Manifest {
   std::string server = {};   // the node name of the server that made the backup
   std::vector<Entry> entries = {};
   std::vector<std::string> excluded = {};  // the uids of the volumes that have opted out
+  std::vector<Entry> deleted = {};         // the last copies of deleted claims
 
   api::Json to_json() const;
   static Result<Manifest> from_json(const api::Json& json);
   // The same without the API objects.
   Manifest summary() const;
+  // The entries and the deleted claims that name a snapshot.
+  std::vector<const Entry*> copies() const;
 };
 
-// The indexes of the backups that retention deletes. `all` has the oldest first. Only those of `own_clusters`
-// count and are deleted. The newest consistent snapshot of each volume of the newest backup stays. A `keep`
-// of 0 keeps all.
-std::set<std::size_t> expired_backups(const std::vector<Manifest>& all,
-                                      const std::set<std::string>& own_clusters, std::size_t keep);
-
-// What the readable backups and the waiting restores say of the snapshots of one repository.
-struct SnapshotUses {
-  std::set<std::string> kept = {}, dropped = {}, bases = {};
-  bool expires = false;  // retention deletes a backup that has a consistent snapshot here
-};
-
-// The snapshots that pruning deletes. One that nothing names may be left from an interruption, but it may
-// also belong to a backup that is missing. It therefore stays until retention would have deleted that backup.
-std::vector<std::string> unused_snapshots(const std::vector<restic::Snapshot>& all, const SnapshotUses& uses,
-                                          const std::set<std::string>& own_clusters);
+// A repository that cannot be repaired is succeeded by NAME.2, that one by NAME.3, and so on.
+std::string first_generation(const std::string& repository);
+std::string next_generation(const std::string& repository);
 
 }  // namespace mk::backup

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "listing.h"
 #include "mk/api/mirror.h"
 #include "mk/api/record.h"
 #include "mk/api/resource.h"
@@ -216,7 +217,7 @@ class StepWork {
     Destination destination = move_destination(run_, operation_.uid);
     if (operation_.spec.type == OperationType::kRestore) {
       MK_CO_TRY(Entry::from_json(entry_of(item_).to_json()));  // The repository becomes a node's permission.
-      MK_CO_ASSIGN(const Catalog catalog, co_await run_.open_catalog());
+      MK_CO_ASSIGN(const Catalog catalog, co_await open_catalog_with(run_, entry_of(item_)));
       destination = catalog.destination();
     }
     // What a node has lost is restored without a plan.

@@ -135,7 +135,7 @@ rt::Task<Result<void>> plan_request(const Run& run, Operation operation, std::st
   if (plan.ok()) co_return co_await save_status(run, operation, first_status(run, std::move(*plan)));
   // Another server may have the destination.
   const bool waits =
-      operation.spec.type == OperationType::kRestore && run.server.options.backup_destination.empty();
+      operation.spec.type == OperationType::kRestore && run.server.options.backup_destinations.empty();
   co_return co_await save_status(run, operation,
                                  {waits ? Phase::kPending : Phase::kFailed, plan.error().message()});
 }
@@ -240,7 +240,7 @@ rt::Task<Result<void>> continue_operations(const Run& run, Reach reach, std::str
     // The error of a server that has the destination says more.
     const bool cannot_help = operation.spec.type == OperationType::kRestore &&
                              !operation.status.message.empty() &&
-                             run.server.options.backup_destination.empty();
+                             run.server.options.backup_destinations.empty();
     const auto driven = co_await drive(run, operation,
                                        cannot_help ? Reach::kApi
                                        : is_new    ? Reach::kEnd

@@ -261,6 +261,10 @@ class Planner {
   rt::Task<Result<void>> plan_restore() {
     MK_CO_ASSIGN(const ChosenBackup chosen, co_await choose_backup(run_, spec_));
     plan_.notes = chosen.notes;
+    for (const Entry& entry : chosen.missing) {
+      plan_.missing.emplace_back(item_of(entry, HoldMode::kIfMissing)).error = entry.error;
+      note(entry.subject() + " cannot be restored, because " + entry.error);
+    }
     for (const Entry& entry : chosen.manifest.entries) {
       MK_CO_TRY(co_await add_restored(entry));
       if (!entry.inconsistency.empty() && plan_.items.back().mode == HoldMode::kReplace && spec_.number == 0)

@@ -5,12 +5,14 @@
 #include <algorithm>
 #include <boost/json/array.hpp>
 
+#include "ledger.h"
 #include "mk/api/mirror.h"
 #include "mk/api/resource.h"
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/files.h"
 #include "mk/base/log.h"
+#include "mk/base/strings.h"
 #include "operation_steps.h"
 #include "operations.h"
 #include "placement.h"
@@ -92,31 +94,83 @@ rt::Task<Result<void>> hand_over_volumes(const Run& run, std::string name) {
 }
 
 bool is_requested(const Entry& entry, const volumes::OperationSpec& request) {
-  if (entry.snapshot.empty()) return false;
   if (!request.node.empty()) return entry.node == request.node;
   return !entry.claim_object.is_null() && entry.ns == request.ns &&
          (request.claim.empty() || entry.claim == request.claim);
 }
 
-// The newest backup that has what is wanted, which a later one lacks if the claim was deleted.
-Result<Manifest> newest_with(const Catalog& catalog, const volumes::OperationSpec& request) {
-  MK_ASSIGN(const auto listed, catalog.list());
-  for (auto each = listed.rbegin(); each != listed.rend(); ++each) {
-    if (!each->fits({request.number, request.until})) continue;
-    MK_ASSIGN(Manifest manifest, catalog.load(*each));
-    std::erase_if(manifest.entries, [&request](const Entry& entry) { return !is_requested(entry, request); });
-    if (!manifest.entries.empty()) return manifest;
+// Leaves in `entries` what the backup can give for the request. If it has only deleted claims, those are the
+// ones that were deleted last.
+ChosenBackup requested_part(Manifest manifest, const volumes::OperationSpec& request) {
+  for (auto* list : {&manifest.entries, &manifest.deleted})
+    std::erase_if(*list, [&request](const Entry& entry) { return !is_requested(entry, request); });
+  ChosenBackup out{std::move(manifest)};
+  std::vector<Entry>&entries = out.manifest.entries, deleted = std::exchange(out.manifest.deleted, {});
+  for (const Entry& entry : entries)
+    if (entry.snapshot.empty() && !entry.volume.empty())
+      out.missing.emplace_back(entry).error =
+          fmt::format("backup {} lacks it: {}", out.manifest.number, entry.error);
+  std::erase_if(entries, [](const Entry& entry) { return entry.snapshot.empty(); });
+  if (!request.node.empty()) return out;
+  std::ranges::stable_sort(deleted, {}, &Entry::deleted_seconds);
+  out.has_only_deleted = entries.empty();
+  std::set<std::string> claims;
+  for (const auto* list : {&entries, &out.missing})
+    for (const Entry& entry : *list) claims.insert(entry.claim);
+  for (const Entry& entry : deleted) {
+    if (!claims.insert(entry.claim).second) continue;
+    if (out.has_only_deleted && entry.deleted_seconds == deleted.front().deleted_seconds)
+      entries.push_back(entry);
+    else
+      out.notes.push_back(
+          fmt::format("the deleted claim {0}/{1} is skipped; `mk backup restore --claim {0}/{1}` restores "
+                      "its copy of {2}",
+                      entry.ns, entry.claim, entry.time));
   }
+  return out;
+}
+
+std::string newest_time(const Manifest& manifest) {
+  std::string out;
+  for (const Entry& entry : manifest.entries) out = std::max(out, entry.time);
+  return out;
+}
+
+// The newest backup that has what is wanted. For deleted claims, that is the backup that has saved their last
+// copies, if it still exists, because it has the other objects of that time.
+Result<ChosenBackup> newest_with(const AllBackups& all, const volumes::OperationSpec& request) {
+  std::optional<ChosenBackup> found;
+  std::vector<std::string> notes = all.notes;
+  std::string why;
+  for (const Located& each : all.backups) {
+    if (!each.backup.fits({request.number, request.until})) continue;
+    auto manifest = each.catalog.load(each.backup);
+    if (!manifest.ok()) {
+      notes.push_back(
+          fmt::format("backup {} could not be read: {}", each.backup.number, manifest.error().message()));
+      continue;
+    }
+    ChosenBackup part = requested_part(std::move(*manifest), request);
+    if (why.empty() && !part.missing.empty()) why = part.missing.front().error;
+    if (part.manifest.entries.empty() || (found && part.has_only_deleted)) continue;
+    if (!found || newest_time(part.manifest) >= newest_time(found->manifest)) found = part;
+    if (!part.has_only_deleted) break;
+  }
+  if (found) {
+    found->notes.insert(found->notes.begin(), notes.begin(), notes.end());
+    return std::move(*found);
+  }
+  if (!why.empty()) notes.push_back(why);
   const std::string what = !request.node.empty()   ? "data of node " + request.node
                            : request.claim.empty() ? "a claim of namespace " + request.ns
                                                    : "the claim " + request.ns + "/" + request.claim;
-  return Error(Reason::kNotFound, fmt::format("no {}backup in {} has {}",
+  return Error(Reason::kNotFound, fmt::format("no {}backup has {}{}{}",
                                               request.number == 0 && request.until.empty() ? "" : "such ",
-                                              catalog.destination().text(), what));
+                                              what, notes.empty() ? "" : "; ", join(notes, "; ")));
 }
 
 rt::Task<Result<void>> restore_images(const Run& run, Entry images) {
-  MK_CO_ASSIGN(const Catalog catalog, co_await run.open_catalog());
+  MK_CO_ASSIGN(const Catalog catalog, co_await open_catalog_with(run, images));
   run.show(images.subject());
   MK_CO_ASSIGN(const bool is_lost, co_await is_gone(run, images.node));
   std::string node = images.node;
@@ -161,26 +215,32 @@ rt::Task<Result<void>> mark_volume(const Run& run, api::Object volume, Entry sav
 }  // namespace
 
 rt::Task<Result<ChosenBackup>> choose_backup(const Run& run, volumes::OperationSpec spec) {
-  run.show("the list of backups");
-  MK_CO_ASSIGN(const Catalog catalog, co_await run.open_catalog());
-  co_return co_await run.blocking([catalog, spec]() -> Result<ChosenBackup> {
-    MK_ASSIGN(Manifest manifest, newest_with(catalog, spec));
-    return spec.number != 0 ? ChosenBackup{std::move(manifest)}
-                            : prefer_consistent(catalog, std::move(manifest));
+  MK_CO_ASSIGN(const AllBackups all, co_await find_backups(run));
+  MK_CO_ASSIGN(const auto records, co_await read_records(run, true));
+  co_return co_await run.blocking([all, records, spec]() -> Result<ChosenBackup> {
+    MK_ASSIGN(ChosenBackup out, newest_with(all, spec));
+    if (spec.number == 0) prefer_consistent(all, out);
+    for (const DestinationRecord& record : records) {
+      if (spec.number == 0 && record.has_lost_backups()) out.notes.push_back(describe_lost(record));
+      const bool is_its_backup =
+          std::ranges::count(record.backups, out.manifest.number, &KnownBackup::number) > 0;
+      for (const Entry& entry : out.manifest.entries)
+        if (const Damage* damage = is_its_backup ? record.damage_of(entry.repository) : nullptr)
+          out.notes.push_back(
+              fmt::format("{} may not be restorable, because {}", entry.subject(), describe_damage(*damage)));
+    }
+    return out;
   });
 }
 
 // An earlier backup that cannot be read must not prevent the restore of this one.
-ChosenBackup prefer_consistent(const Catalog& catalog, Manifest manifest) {
-  ChosenBackup out{std::move(manifest)};
+void prefer_consistent(const AllBackups& all, ChosenBackup& out) {
   std::map<std::string, Entry*> torn;  // by the uid of the volume
   for (Entry& entry : out.manifest.entries)
     if (!entry.inconsistency.empty() && !entry.uid.empty()) torn[entry.uid] = &entry;
-  if (torn.empty()) return out;
-  const auto listed = catalog.list().value_or(std::vector<Listed>());
-  for (auto each = listed.rbegin(); each != listed.rend() && !torn.empty(); ++each) {
-    if (each->number >= out.manifest.number) continue;
-    const Manifest earlier = catalog.load(*each).value_or(Manifest());
+  for (auto each = all.backups.begin(); each != all.backups.end() && !torn.empty(); ++each) {
+    if (each->backup.number >= out.manifest.number) continue;
+    const Manifest earlier = each->catalog.load(each->backup).value_or(Manifest());
     for (const Entry& entry : earlier.entries) {
       if (entry.snapshot.empty() || !entry.inconsistency.empty() || !torn.contains(entry.uid)) continue;
       Entry& newest = *torn.extract(entry.uid).mapped();
@@ -192,7 +252,6 @@ ChosenBackup prefer_consistent(const Catalog& catalog, Manifest manifest) {
                                             entry.bytes, entry.is_sparse);
     }
   }
-  return out;
 }
 
 rt::Task<Result<Missing>> mark_missing(const Run& run, Manifest manifest, std::string node) {

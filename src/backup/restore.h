@@ -3,6 +3,7 @@
 #include <string>
 #include <vector>
 
+#include "listing.h"
 #include "operation_store.h"
 
 // Chooses a backup, and restores what a node or a site has lost. Volumes get a VolumeOperation each, and
@@ -12,11 +13,13 @@ namespace mk::backup {
 struct ChosenBackup {
   Manifest manifest;
   std::vector<std::string> notes = {};
+  std::vector<Entry> missing = {};  // asked for, but without a copy; each has its error
+  bool has_only_deleted = false;  // The entries are the last copies of claims that the backup no longer had.
 };
 // The entries that the spec asks for, from the newest backup that has one.
 rt::Task<Result<ChosenBackup>> choose_backup(const Run& run, volumes::OperationSpec spec);
 // Replaces each snapshot that is not consistent by the newest earlier one that is. Blocking.
-ChosenBackup prefer_consistent(const Catalog& catalog, Manifest manifest);
+void prefer_consistent(const AllBackups& all, ChosenBackup& out);
 
 struct Missing {
   std::vector<Entry> entries;  // the images, and the volumes that another operation holds

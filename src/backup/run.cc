@@ -10,6 +10,7 @@
 #include "mk/api/volume_matching.h"
 #include "mk/apiserver/node_names.h"
 #include "mk/pki/certificate.h"
+#include "password.h"
 #include "repository_access.h"
 
 namespace mk::backup {
@@ -88,6 +89,11 @@ rt::Task<Result<void>> follow_node(const Run& run, std::string node, restic::Nod
 
 }  // namespace
 
+Result<void> check_backups_on(const instance::Options& options) {
+  if (!options.backup_destinations.empty()) return ok();
+  return Error(Reason::kInvalid, "backups are off; set --backup-destination on a server");
+}
+
 bool is_ready_node(const api::Object& node) {
   return node && std::ranges::any_of(api::corev1::Node(node).status().conditions(), [](auto each) {
            return each.type() == api::corev1::NodeConditionType::kReady &&
@@ -103,14 +109,11 @@ std::string Run::now() const {
   return rt::format_time(server.process.clock->now());
 }
 
-rt::Task<Result<Catalog>> Run::open_catalog() const {
-  return blocking([options = server.options, control = control.get()]() -> Result<Catalog> {
+rt::Task<Result<Catalog>> Run::open_catalog(std::string address) const {
+  MK_CO_TRY(co_await fetch_shared_password(*this));
+  co_return co_await blocking([options = server.options, address, control = control.get()] {
     const std::string root = options.paths().backup();
-    const auto password = read_password(options);
-    MK_ASSIGN(Destination destination, Destination::open(options, password.value_or(""), root + "/transit"));
-    MK_TRY(password);
-    MK_TRY(restic::installed_version());
-    return Catalog(std::move(destination), root + "/cache", control, options.backup_bandwidth);
+    return open_with_password(options, address, root + "/transit", root + "/cache", control);
   });
 }
 
@@ -159,10 +162,11 @@ rt::Task<std::vector<restic::Outcome>> Run::on_node(std::string node, Action act
   restic::NodeJob job{action,
                       {},
                       is_own && !destination.is_temporary(),
-                      "cluster=" + server.files.cluster_id,
+                      "cluster=" + server.files.cluster_id + ",run=" + id,
                       options.backup_pause_seconds,
                       destination.is_temporary() ? 0 : options.backup_bandwidth,
                       spares_trash};
+  if (job.is_direct) job.destination = destination.text();
   for (const Entry& entry : entries)
     job.items.push_back({entry.volume, entry.repository, destination.password_of(entry.repository),
                          entry.snapshot, entry.is_sparse, entry.fingerprint, entry.trash_entry, entry.bytes});

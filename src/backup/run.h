@@ -7,6 +7,7 @@
 
 #include "catalog.h"
 #include "mk/backup/service.h"
+#include "mk/base/ids.h"
 #include "mk/base/release.h"
 #include "mk/restic/node_job.h"
 
@@ -32,6 +33,7 @@ struct Run {
   const Server& server;
   Activity& activity;
   const restic::ControlScope control = {};
+  const std::string id = random_token(8);  // the tag `run` of its snapshots
   // The node whose machine the administrator has replaced by this one, and other nodes that are known to be
   // gone.
   mutable std::string predecessor = {};
@@ -43,7 +45,7 @@ struct Run {
   }
   void show(std::string text) const { activity = {std::move(text)}; }
   std::string now() const;
-  rt::Task<Result<Catalog>> open_catalog() const;
+  rt::Task<Result<Catalog>> open_catalog(std::string address) const;
   rt::Task<Result<std::vector<api::Object>>> list(api::Gvr resource, std::string ns = "") const;
   // An empty object if there is none.
   rt::Task<Result<api::Object>> find(api::Gvr resource, api::Key key) const;
@@ -61,6 +63,7 @@ struct Run {
                                                          std::vector<restic::JobItem> items) const;
 };
 
+Result<void> check_backups_on(const instance::Options& options);
 bool is_ready_node(const api::Object& node);
 bool has_capability(const api::Object& node, Capability capability);
 

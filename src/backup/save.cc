@@ -5,21 +5,21 @@
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/files.h"
+#include "mk/base/log.h"
 #include "mk/volumes/placement.h"
 #include "node_saving.h"
+#include "password.h"
+#include "pruning.h"
+#include "repair.h"
+#include "retention.h"
 #include "selection.h"
 #include "site_files.h"
+#include "spare_files.h"
 
 namespace mk::backup {
 namespace {
 
 using namespace api::volume;
-
-rt::Task<Result<std::string>> site_id(const Run& run) {
-  MK_CO_ASSIGN(const api::Object system,
-               co_await run.server.admin.get(api::resources::kNamespaces, api::Key("", "kube-system")));
-  co_return std::string(system.uid());
-}
 
 // Retention counts backups, so each one names the last snapshot of what it could not save.
 void carry_forward(Manifest& manifest, const Manifest& previous) {
@@ -36,8 +36,9 @@ void carry_forward(Manifest& manifest, const Manifest& previous) {
     const auto last = earlier.find(key_of(entry));
     if (last == earlier.end() || last->second->snapshot.empty()) continue;
     const Entry& before = *last->second;
-    const bool is_replaced =
-        before.machine.empty() ? before.repository != entry.repository : before.machine != entry.machine;
+    const bool is_replaced = before.machine.empty()
+                                 ? first_generation(before.repository) != first_generation(entry.repository)
+                                 : before.machine != entry.machine;
     if (entry.volume.empty() && is_replaced && incomplete.contains(entry.node))
       entry.error =
           "the backup keeps those of the earlier machine until all volumes of the node are saved again";
@@ -74,7 +75,7 @@ rt::Task<Result<void>> save_cluster(const Run& run, std::string directory) {
   options.snapshot_dir = directory + "/" + kSnapshotDirectory;
   options.snapshot_compress = false;  // restic deduplicates the pages
   options.snapshot_retention = 0;
-  MK_CO_TRY(co_await run.blocking([directory] { return remove_tree(directory); }));
+  MK_CO_TRY(make_dirs(directory, 0700));
   MK_CO_TRY(co_await run.server.snapshots.save("backup", options));
   MK_CO_ASSIGN(const auto volumes, co_await volume_directories(run));
   co_return co_await run.blocking(
@@ -83,70 +84,221 @@ rt::Task<Result<void>> save_cluster(const Run& run, std::string directory) {
       });
 }
 
+constexpr std::size_t kRecordedRunsMax = 200;
+
+// One attempt to make a backup in one destination.
+class Saving {
+ public:
+  Saving(const Run& run, Ledger& ledger)
+      : run_(run), ledger_(ledger), record_(ledger.record), catalog_(ledger.catalog) {}
+
+  rt::Task<Result<Manifest>> save() {
+    const std::string began = run_.now();
+    if (!ledger_.listing.backups.empty()) {
+      MK_CO_ASSIGN(previous_,
+                   co_await run_.blocking([catalog = catalog_, newest = ledger_.listing.backups.back()] {
+                     return catalog.load(newest);
+                   }));
+    }
+    MK_CO_TRY(co_await prepare());
+    MK_CO_TRY(co_await run_.blocking([parent = parent_] { return remove_tree(parent); }));
+    MK_CO_TRY(co_await save_cluster(run_, directory_));
+    MK_CO_ASSIGN(manifest_, co_await select());
+    const std::set<std::string> unfinished(record_.unfinished.begin(), record_.unfinished.end());
+    for (const Entry& entry : manifest_.entries)
+      if (entry.error.empty() && !unfinished.contains(entry.repository))
+        record_.unfinished.push_back(entry.repository);
+    (void)co_await save_record(run_, record_);  // A backup matters more, and pruning reports the failure.
+    MK_CO_TRY(co_await save_data());
+    for (const Entry& entry : manifest_.entries)
+      if (entry.error.empty() && !unfinished.contains(entry.repository))
+        std::erase(record_.unfinished, entry.repository);
+    carry_forward(manifest_, previous_);
+    std::erase_if(manifest_.entries,
+                  [](const Entry& each) { return each.snapshot.empty() && each.error.empty(); });
+    manifest_.number = ledger_.last_number + 1;
+    manifest_.time = began;
+    MK_CO_ASSIGN(manifest_.site, co_await site_id(run_));
+    manifest_.cluster = run_.server.files.cluster_id;
+    manifest_.server = snapshots::node_name_of(run_.server.options);
+    keep_deleted_claims(manifest_, previous_);
+    MK_CO_TRY(co_await save_manifest());
+    // The annotation only informs, and its volume may be gone.
+    for (const Entry& entry : manifest_.entries)
+      if (!entry.volume.empty() && entry.error.empty())
+        (void)co_await run_.annotate(api::Object(entry.volume_object), {{kLastBackup, entry.time}});
+    co_return manifest_;
+  }
+
+ private:
+  // Leaves a destination with room, whose damage is repaired or retired.
+  rt::Task<Result<void>> prepare() {
+    const bool is_new = ledger_.listing.repositories.empty();
+    if (!is_new) MK_CO_TRY(co_await find_missing_snapshots(run_, ledger_));
+    const bool is_full =
+        co_await run_.blocking([catalog = catalog_] { return catalog.destination().is_full(); });
+    if (is_full && !is_new) co_await free_room(false);
+    MK_CO_TRY(
+        co_await run_.blocking([catalog = catalog_] { return catalog.destination().check_writable(); }));
+    if (record_.runs.size() >= kRecordedRunsMax) record_.runs.erase(record_.runs.begin());
+    record_.runs.push_back(run_.id);
+    if (record_.needs_repair()) {
+      MK_CO_ASSIGN(const Manifest wanted, co_await select());
+      MK_CO_TRY(co_await save_record(run_, record_));
+      MK_CO_TRY(co_await repair_damage(run_, ledger_, wanted.entries));
+    }
+    site_ = ledger_.site_repository();
+    if (const Damage* damage = record_.damage_of(site_))
+      co_return Error(Reason::kServiceUnavailable,
+                      "its repair must be repeated: " + describe_damage(*damage));
+    auto identity = co_await run_.blocking([catalog = catalog_, site = site_]() -> Result<std::string> {
+      MK_TRY(catalog.ensure(site));
+      (void)keep_reserve(catalog);  // It fails on a full destination, which the backup then handles.
+      return identity_of(catalog, site);
+    });
+    if (!identity.ok() && identity.error().is(Reason::kInvalid))
+      record_.add_damage(site_, identity.error().message());
+    MK_CO_ASSIGN(record_.identity, std::move(identity));
+    if (std::ranges::count(ledger_.listing.repositories, site_) == 0)
+      ledger_.listing.repositories.push_back(site_);
+    if (const auto shared = co_await share_password(run_, catalog_.destination().password_of(site_));
+        !shared.ok())
+      Log("node").warn("cannot share the backup password with other servers", "error",
+                       shared.error().message());
+    co_return ok();
+  }
+
+  // restic reuses what a repository has without reading it, so a damaged one gets no new snapshot.
+  rt::Task<Result<Manifest>> select() {
+    MK_CO_ASSIGN(Manifest out, co_await select_entries(run_));
+    std::map<std::string, std::string> generations;
+    for (const Manifest& earlier : ledger_.manifests)
+      for (const Entry& entry : earlier.entries)
+        generations[first_generation(entry.repository)] = entry.repository;
+    for (Entry& entry : out.entries) {
+      entry.repository =
+          record_.successor_of(generations.try_emplace(entry.repository, entry.repository).first->second);
+      if (const Damage* damage = record_.damage_of(entry.repository);
+          damage != nullptr && entry.error.empty())
+        entry.error = "its repair must be repeated: " + describe_damage(*damage);
+    }
+    co_return out;
+  }
+
+  rt::Task<Result<void>> save_data() {
+    std::map<std::string, Entry> earlier;
+    for (const Entry& entry : previous_.entries)
+      if (record_.damage_of(entry.repository) == nullptr) earlier[entry.repository] = entry;
+    const std::vector<Entry> wanted = manifest_.entries;
+    std::vector<Entry>& entries = manifest_.entries;
+    co_await save_entries(run_, catalog_, entries, earlier);
+    const auto first = std::ranges::find_if(entries, mentions_room, &Entry::error);
+    if (first != entries.end() && co_await is_filled(first->error)) {
+      // A volume that has never fitted costs no earlier backup.
+      co_await free_room(std::ranges::any_of(entries, [&earlier](const Entry& each) {
+        return mentions_room(each.error) && !earlier[each.repository].snapshot.empty();
+      }));
+      co_await repeat_smallest_first(wanted, earlier);
+    }
+    for (std::size_t i = 0; i < entries.size(); ++i) {
+      // A repository may be the cause of restic's failure. The next run would then repair it.
+      if (wanted[i].error.empty() && entries[i].error.starts_with("restic") &&
+          !mentions_room(entries[i].error))
+        (void)co_await check_repository(run_, ledger_, entries[i].repository, "");
+    }
+    MK_CO_ASSIGN(entries, co_await run_.blocking(
+                              [ledger = ledger_, entries] { return confirm_snapshots(ledger, entries); }));
+    co_return ok();
+  }
+
+  // Those that had a backup get a second attempt, until the destination is full again.
+  rt::Task<> repeat_smallest_first(const std::vector<Entry>& wanted, std::map<std::string, Entry> earlier) {
+    std::vector<std::size_t> failed;
+    for (std::size_t i = 0; i < wanted.size(); ++i)
+      if (mentions_room(manifest_.entries[i].error) && !earlier[wanted[i].repository].snapshot.empty())
+        failed.push_back(i);
+    std::ranges::sort(failed, {}, [&](std::size_t i) { return earlier[wanted[i].repository].bytes; });
+    for (const std::size_t i : failed) {
+      std::vector<Entry> one{wanted[i]};
+      co_await save_entries(run_, catalog_, one, earlier);
+      manifest_.entries[i] = one.front();
+      if (mentions_room(one.front().error)) co_return co_await free_room(false);
+    }
+  }
+
+  // What a node has reported is not yet a fact.
+  static Result<std::vector<Entry>> confirm_snapshots(const Ledger& ledger, std::vector<Entry> entries) {
+    MK_TRY(ledger.check_still_there());
+    const auto named = ledger.named_snapshots();
+    for (Entry& entry : entries) {
+      const auto known = named.find(entry.repository);
+      if (entry.snapshot.empty() || (known != named.end() && known->second.contains(entry.snapshot)))
+        continue;
+      MK_ASSIGN(const auto files, ledger.catalog.snapshot_files(entry.repository));
+      if (!files.contains(entry.snapshot)) {
+        entry.error = "the destination lacks the snapshot " + std::exchange(entry.snapshot, "") +
+                      " that its node has reported";
+      } else if (!ledger.catalog.store().read(entry.repository + "/spare").ok()) {
+        (void)keep_spare_files(ledger.catalog.store(), entry.repository);  // The next check repeats it.
+      }
+    }
+    return entries;
+  }
+
+  rt::Task<Result<void>> save_manifest() {
+    run_.show("the cluster's state");
+    const auto save = [ledger = ledger_, manifest = manifest_, directory = directory_,
+                       site = site_]() -> Result<Listed> {
+      MK_TRY(ledger.check_still_there());
+      MK_ASSIGN(Listed saved, ledger.catalog.save(manifest, directory, site));
+      (void)keep_spare_files(ledger.catalog.store(), site);  // The next backup repeats it.
+      return saved;
+    };
+    auto saved = co_await run_.blocking(save);
+    if (!saved.ok() && std::ranges::count(record_.unfinished, site_) == 0)
+      record_.unfinished.push_back(site_);
+    if (!saved.ok() && co_await is_filled(saved.error().message())) {
+      co_await free_room(true);
+      saved = co_await run_.blocking(save);
+    }
+    MK_CO_TRY(co_await run_.blocking([parent = parent_] { return remove_tree(parent); }));
+    if (!saved.ok()) {
+      (void)co_await check_repository(run_, ledger_, site_, kAllData);  // The first error says more.
+      co_return saved.error();
+    }
+    ledger_.listing.backups.push_back(*saved);
+    ledger_.manifests.push_back(manifest_.summary());
+    record_.compare(ledger_.listing);
+    co_return ok();
+  }
+
+  rt::Task<bool> is_filled(std::string error) {
+    return run_.blocking([catalog = catalog_, error] { return has_filled(catalog, error); });
+  }
+
+  // The backup reports a destination that is still full.
+  rt::Task<> free_room(bool drops_one) {
+    const Pruning pruning{.drops_one = drops_one, .in_use = manifest_.entries};
+    if (const auto freed = co_await make_room(run_, ledger_, pruning); !freed.ok())
+      Log("node").warn("cannot make room for a backup", "error", freed.error().message());
+    if (std::ranges::count(record_.runs, run_.id) == 0) record_.runs.push_back(run_.id);
+  }
+
+  const Run& run_;
+  Ledger& ledger_;
+  DestinationRecord& record_;
+  const Catalog catalog_;
+  // The thread of a cancelled run may still use its own directory.
+  const std::string parent_ = run_.server.options.paths().backup() + "/site",
+                    directory_ = parent_ + "/" + run_.id;
+  std::string site_;
+  Manifest previous_, manifest_;
+};
+
 }  // namespace
 
-std::string damage_warning(const std::string& repository) {
-  return "repository " + repository +
-         " is damaged, so a new backup in it may not be restorable; repair it and run `mk backup check`, or "
-         "choose another --backup-destination";
-}
-
-rt::Task<Result<std::optional<Manifest>>> newest_backup(const Run& run, Catalog catalog) {
-  MK_CO_ASSIGN(const std::string site, co_await site_id(run));
-  co_return co_await run.blocking([catalog, site]() -> Result<std::optional<Manifest>> {
-    const auto listed = catalog.list();
-    if (listed.ok() ? !listed->empty() && listed->back().site != site
-                    : listed.error().is(Reason::kUnauthorized))
-      return Error(
-          Reason::kConflict,
-          catalog.destination().text() +
-              " holds the backups of another cluster, or with another password. mk adds none to them. "
-              "Restore them with `mk backup restore --site`, or choose another --backup-destination");
-    if (!listed.ok()) return listed.error();
-    if (listed->empty()) return std::optional<Manifest>();
-    MK_ASSIGN(Manifest manifest, catalog.load(listed->back()));
-    return std::optional(std::move(manifest));
-  });
-}
-
-rt::Task<Result<Manifest>> save_backup(const Run& run, Catalog catalog, std::optional<Manifest> previous,
-                                       std::set<std::string> damaged) {
-  const instance::Options& options = run.server.options;
-  const std::string directory = options.paths().backup() + "/site", began = run.now();
-  MK_CO_TRY(co_await run.blocking([catalog]() -> Result<void> {
-    MK_TRY(catalog.destination().check_writable());
-    return catalog.ensure(kSiteRepository);
-  }));
-  MK_CO_TRY(co_await save_cluster(run, directory));
-  MK_CO_ASSIGN(Manifest manifest, co_await select_entries(run));
-  std::map<std::string, Entry> earlier;
-  if (previous)
-    for (const Entry& entry : previous->entries)
-      if (!entry.snapshot.empty() && !damaged.contains(entry.repository)) earlier[entry.repository] = entry;
-  co_await save_entries(run, catalog, manifest.entries, std::move(earlier));
-  if (previous) carry_forward(manifest, *previous);
-  std::erase_if(manifest.entries,
-                [](const Entry& each) { return each.snapshot.empty() && each.error.empty(); });
-  for (Entry& entry : manifest.entries)
-    if (entry.error.empty() && damaged.contains(entry.repository))
-      entry.error = damage_warning(entry.repository);
-  manifest.number = previous ? previous->number + 1 : 1;
-  manifest.time = began;
-  MK_CO_ASSIGN(manifest.site, co_await site_id(run));
-  manifest.cluster = run.server.files.cluster_id;
-  manifest.server = snapshots::node_name_of(options);
-  run.show("the cluster's state");
-  MK_CO_TRY(co_await run.blocking(
-      [catalog, manifest, directory, is_damaged = damaged.contains(kSiteRepository)]() -> Result<void> {
-        auto saved = catalog.save(manifest, directory, is_damaged);
-        MK_TRY(remove_tree(directory));
-        return saved;
-      }));
-  // The annotation only informs, and its volume may be gone.
-  for (const Entry& entry : manifest.entries)
-    if (!entry.volume.empty() && entry.error.empty())
-      (void)co_await run.annotate(api::Object(entry.volume_object), {{kLastBackup, entry.time}});
-  co_return std::move(manifest);
+rt::Task<Result<Manifest>> save_backup(const Run& run, Ledger& ledger) {
+  co_return co_await Saving(run, ledger).save();
 }
 
 }  // namespace mk::backup

@@ -5,6 +5,7 @@
 #include <deque>
 
 #include "jobs.h"
+#include "ledger.h"
 #include "mk/api/resource.h"
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
@@ -12,9 +13,9 @@
 #include "mk/base/ids.h"
 #include "mk/base/log.h"
 #include "mk/client/informer.h"
-#include "mk/pki/sha256.h"
 #include "mk/rt/contain.h"
 #include "operation_steps.h"
+#include "password.h"
 #include "restore.h"
 #include "site_restore.h"
 #include "turn.h"
@@ -26,6 +27,7 @@ using std::chrono::minutes;
 using std::chrono::seconds;
 
 constexpr std::size_t kJobsKept = 32;
+constexpr char kCancelledJob[] = "the job was cancelled";
 // The nodes of a site that has just been switched on need a moment to become Ready.
 constexpr rt::Duration kAfterStart = minutes(2), kLookAgain = seconds(15);
 constexpr rt::Duration kPendingPoll = seconds(2), kLastAttemptDelay = minutes(30);
@@ -41,8 +43,8 @@ class BackupService : public Service {
       if (!before || !after || before.deleting() != after.deleting()) look_again();
     });
     tasks_.spawn("watch volume operations", watch_operations());
-    co_return server_.options.backup_destination.empty() && status_.marks_error.empty() ? ok()
-                                                                                        : start_tasks();
+    co_return server_.options.backup_destinations.empty() && status_.marks_error.empty() ? ok()
+                                                                                         : start_tasks();
   }
 
   rt::Task<> stop() override {
@@ -55,6 +57,8 @@ class BackupService : public Service {
   rt::Task<Result<api::Json>> operate(apiserver::OperationCall call) override {
     if (call.method == "POST" && is_job_verb(call.rest))
       co_return add_job({std::move(call.rest), std::move(call.body)});
+    if (call.method == "POST" && (call.rest == "list" || call.rest == "password" || call.rest == "cancel"))
+      co_return add_job({std::move(call.rest), {}}, true);
     // A server of an earlier release would ignore a field that asks for a dry run, but it refuses this verb.
     if (call.method == "POST" && call.rest.starts_with("plan-") && is_volume_verb(call.rest.substr(5)))
       co_return add_job({call.rest.substr(5), std::move(call.body), true});
@@ -87,24 +91,29 @@ class BackupService : public Service {
   struct Job {
     std::string id;
     Request request;
+    bool is_immediate = false;  // It needs no turn.
     std::optional<Result<api::Json>> result = {};
+
+    bool waits() const { return !result && !is_immediate; }
+    bool is_urgent() const { return waits() && is_volume_verb(request.verb); }
+  };
+
+  // When the next scheduled attempt in a destination may begin.
+  struct Attempt {
+    rt::MonoTime at;
+    rt::Duration delay = kFirstRetry;
   };
 
   rt::Clock& clock() const { return *server_.process.clock; }
   api::Seconds now() const { return api::Seconds(seconds(server_.process.now_seconds())); }
 
-  // All servers derive the same password, and a restore brings back what they derive it from.
   Result<void> start_tasks() {
     if (is_stopped_) return Error(Reason::kServiceUnavailable, "the server is stopping");
     if (has_tasks_) return ok();
     const instance::Options& options = server_.options;
     MK_TRY(make_dirs(options.paths().backup(), 0700));
     MK_TRY(remove_tree(options.paths().backup() + "/transit"));
-    if (!options.backup_destination.empty() && !file_exists(password_path(options))) {
-      pki::Sha256 hash;
-      hash.update("mk backup password " + server_.files.encryption_secret);
-      MK_TRY(write_file(password_path(options), hash.hex().substr(0, 32) + "\n", 0600));
-    }
+    if (!options.backup_destinations.empty()) MK_TRY(ensure_password(server_));
     tasks_.spawn("run backup jobs", work());
     tasks_.spawn("report backups", keep_reporting());
     tasks_.spawn("cancel volume operations", keep_cancelling());
@@ -139,28 +148,132 @@ class BackupService : public Service {
     }
   }
 
-  Result<api::Json> add_job(Request request) {
-    while (jobs_.size() >= kJobsKept && jobs_.front()->result) jobs_.pop_front();
-    if (jobs_.size() >= kJobsKept) return Error(Reason::kTooManyRequests, "too many backup jobs are waiting");
+  Result<api::Json> add_job(Request request, bool is_immediate = false) {
+    // A client may still have to fetch the result of a recent job.
+    const auto oldest =
+        std::ranges::find_if(jobs_, [](const auto& each) { return each->result.has_value(); });
+    if (jobs_.size() >= 2 * kJobsKept && oldest != jobs_.end()) jobs_.erase(oldest);
+    if (request.verb != "cancel" && std::ranges::count_if(jobs_, [](const auto& each) {
+                                      return !each->result;
+                                    }) >= std::ptrdiff_t{kJobsKept})
+      return Error(Reason::kTooManyRequests, "too many backup jobs are waiting");
     MK_TRY(start_tasks());
-    jobs_.push_back(std::make_shared<Job>(Job{random_token(16), std::move(request)}));
+    const auto job = std::make_shared<Job>(Job{random_token(16), std::move(request), is_immediate});
+    jobs_.push_back(job);
+    if (is_immediate) tasks_.spawn("answer a question about backups", answer(job));
     job_added_.notify_all();
-    return api::Json(api::JsonObject{{"id", jobs_.back()->id}});
+    return api::Json(api::JsonObject{{"id", job->id}});
   }
 
-  rt::Task<Result<api::Json>> run_job(const Run& run, rt::Task<Result<api::Json>> job) {
-    auto result = co_await rt::contain("backup", "job", in_turn(run, std::move(job)));
+  rt::Task<> answer(std::shared_ptr<Job> job) {
+    Activity unseen;
+    const Run run{server_, unseen};
+    const std::string& verb = job->request.verb;
+    job->request.has_begun = true;
+    job->result = co_await rt::contain("backup", "job",
+                                       verb == "list"       ? describe_backups(run)
+                                       : verb == "password" ? describe_password(run)
+                                                            : cancel_jobs(run));
+    job_ended_.notify_all();
+    status_.report(started_, now());
+  }
+
+  // A VolumeOperation has its own cancellation, which an administrator must choose by its name.
+  rt::Task<Result<api::Json>> cancel_jobs(const Run& run) {
+    std::vector<std::string> cancelled, operations;
+    for (const auto& job : jobs_) {
+      if (!job->waits() || (job->is_urgent() && job->request.has_begun)) continue;
+      job->request.is_withdrawn = true;
+      cancelled.push_back("the job `" + job->request.verb + "`");
+      if (job != running_) job->result = Error(Reason::kConflict, kCancelledJob);
+    }
+    if (is_interruptible_ && !running_) cancelled.emplace_back("the scheduled backup");
+    if (is_interruptible_) plea_ = Plea::kCancel;
+    job_added_.notify_all();
+    job_ended_.notify_all();
+    MK_CO_ASSIGN(const bool is_elsewhere, co_await plead(run, Plea::kCancel));
+    if (is_elsewhere) cancelled.emplace_back("the backup or check of another server, if it runs one");
+    MK_CO_ASSIGN(const auto unfinished, co_await unfinished_operations(run));
+    for (const Operation& each : unfinished) operations.push_back(way_out(each));
+    co_return api::Json(
+        api::JsonObject{{"cancelled", api::texts(cancelled)}, {"operations", api::texts(operations)}});
+  }
+
+  // Returns when the running backup or check must stop.
+  rt::Task<> watch_for_plea(const Run& run) {
+    for (; plea_ == Plea::kNone; co_await clock().wait_until(job_added_, clock().mono() + kPendingPoll)) {
+      bool is_needed = std::ranges::any_of(jobs_, [](const auto& each) { return each->is_urgent(); });
+      if (!is_needed && (has_news_ || !last_pending_.empty())) {
+        const std::string pending = (co_await describe_pending(run)).value_or("");
+        is_needed = !pending.empty() && pending != last_pending_;
+      }
+      if (!is_needed) continue;
+      plea_ = std::max(plea_, Plea::kYield);
+      has_news_ = true;
+      co_return;
+    }
+  }
+
+  rt::Task<> keep_job_result(rt::Task<Result<api::Json>> job, std::optional<Result<api::Json>>& result) {
+    result = co_await rt::contain("backup", "job", std::move(job));
+  }
+
+  // There is no result if the job has given way to an urgent one.
+  rt::Task<std::optional<Result<api::Json>>> run_job(const Run& run, rt::Task<Result<api::Json>> job,
+                                                     bool is_urgent) {
+    std::optional<Result<api::Json>> result;
+    plea_ = Plea::kNone;
+    is_interruptible_ = !is_urgent;
+    auto work =
+        keep_job_result(in_turn(run, std::move(job), is_urgent ? Plea::kYield : Plea::kNone, plea_), result);
+    if (is_urgent)
+      co_await std::move(work);
+    else
+      co_await rt::race(std::move(work), watch_for_plea(run));
+    is_interruptible_ = false;
+    run.control.get()->stop = true;
+    if (!result && plea_ == Plea::kCancel) result = Error(Reason::kConflict, kCancelledJob);
+    // The server that has asked for the turn needs a moment to take it.
+    if (!result) resume_at_ = clock().mono() + 3 * kPendingPoll;
+    co_await end_turn(run);
     activity_ = {};
     status_.save();
-    status_.report(started_, now());
+    co_await report(run, true);
     co_return result;
   }
 
-  bool is_backup_due() const {
-    const auto due = status_.due(1, started_);
+  // Another server may have ended a problem of a record.
+  rt::Task<> report(const Run& run, bool has_news) {
+    if (!status_.destinations.empty() &&
+        (has_news || std::ranges::any_of(status_.records,
+                                         [](const auto& each) { return !describe_problems(each).empty(); })))
+      if (auto records = co_await read_records(run, true); records.ok())
+        status_.records = std::move(*records);
+    status_.report(started_, now());
+  }
+
+  bool is_backup_due(const DestinationStatus& destination) {
+    const auto due = status_.due(destination, 1, started_);
     const bool is_from_future =
-        status_.newest && status_.newest->time > rt::format_time(clock().now() + minutes(60));
-    return due && clock().mono() >= backup_at_ && (now() >= *due || is_from_future);
+        destination.newest && destination.newest->time > rt::format_time(clock().now() + minutes(60));
+    const Attempt& attempt =
+        attempts_.try_emplace(destination.address, Attempt{patient_until_}).first->second;
+    return due && clock().mono() >= attempt.at &&
+           (now() >= *due || is_from_future || status_.needs_repair(destination));
+  }
+
+  rt::Task<> back_up_on_schedule(const Run& run, DestinationStatus& destination) {
+    const auto result = co_await run_job(run, run_scheduled_job(run, status_, destination), false);
+    pending_at_ = clock().mono();  // another server may have left a restore
+    if (!result) co_return;
+    Attempt& attempt = attempts_[destination.address];
+    const bool is_done = result->ok() && !status_.needs_repair(destination);
+    attempt.delay = is_done ? kFirstRetry : std::min(2 * attempt.delay, kLastRetry);
+    attempt.at = clock().mono() + (is_done ? rt::Duration(seconds(1)) : attempt.delay);
+    if (plea_ != Plea::kCancel) co_return;
+    const DestinationStatus made_now{.newest = Manifest{.time = run.now()}};
+    for (auto& [address, each] : attempts_)
+      each.at = clock().mono() + (status_.due(made_now, 1, started_).value_or(now()) - now());
   }
 
   // A failure must not stop the start, because its cause may be a webhook whose pods need this server.
@@ -178,7 +291,7 @@ class BackupService : public Service {
     for (const api::Object& each : operations_.all())
       if (each.deleting()) out.append(" deleted ").append(each.uid());
     for (const std::string& name : names_in(moves_directory(server_.options))) out += " " + name;
-    if (!server_.options.backup_destination.empty())
+    if (!server_.options.backup_destinations.empty())
       for (const Entry& entry : read_pending_images(run)) out += " " + entry.subject() + entry.snapshot;
     MK_CO_ASSIGN(const auto volumes, co_await run.list(api::volume::kVolumes));
     for (const api::Object& volume : volumes)
@@ -206,7 +319,8 @@ class BackupService : public Service {
       run.predecessor = replaced_node_;
       const Reach reach = clock().mono() < patient_until_ ? Reach::kEndPatiently : Reach::kEnd;
       const std::string started = rt::format_time(rt::WallTime(started_.time_since_epoch()));
-      if (const auto done = co_await run_job(run, run_pending_jobs(run, status_, reach, started)); !done.ok())
+      if (const auto done = *co_await run_job(run, run_pending_jobs(run, status_, reach, started), true);
+          !done.ok())
         Log("node").warn("cannot continue a volume operation", "error", done.error().message());
       const bool has_stopped_pods = std::ranges::any_of(status_.operations, [](const Operation& each) {
         return each.status.phase > volumes::Phase::kCopying &&
@@ -219,44 +333,60 @@ class BackupService : public Service {
         is_idle && status_.marks_error.empty() ? rt::MonoTime::max() : clock().mono() + kPendingPoll;
   }
 
+  rt::Task<> run_request(const Run& run, std::shared_ptr<Job> job) {
+    running_ = job;
+    job->result = co_await run_job(run, run_requested_job(run, status_, job->request), job->is_urgent());
+    running_ = nullptr;
+    job_ended_.notify_all();
+    pending_at_ = clock().mono();
+  }
+
+  // Restores and moves go first.
   rt::Task<> work() {
     for (;;) {
-      const auto waiting = std::ranges::find_if(jobs_, [](const auto& each) { return !each->result; });
+      const auto urgent = std::ranges::find_if(jobs_, [](const auto& each) { return each->is_urgent(); });
+      const auto waiting = std::ranges::find_if(jobs_, [](const auto& each) { return each->waits(); });
+      const auto due = std::ranges::find_if(status_.destinations,
+                                            [this](const auto& each) { return is_backup_due(each); });
+      const bool may_resume = clock().mono() >= resume_at_;
       const Run run{server_, activity_};
-      if (waiting != jobs_.end()) {
-        Job* job = waiting->get();  // only finished jobs leave the list
-        job->result = co_await run_job(run, run_requested_job(run, status_, job->request));
-        job_ended_.notify_all();
-        pending_at_ = clock().mono();
+      if (urgent != jobs_.end()) {
+        co_await run_request(run, *urgent);
       } else if (std::exchange(has_news_, false) || clock().mono() >= pending_at_) {
         co_await continue_pending(run);
-      } else if (is_backup_due()) {
-        const bool is_done = (co_await run_job(run, run_scheduled_job(run, status_))).ok();
-        retry_ = is_done ? kFirstRetry : std::min(2 * retry_, kLastRetry);
-        backup_at_ = clock().mono() + (is_done ? rt::Duration(seconds(1)) : retry_);
-        pending_at_ = clock().mono();  // another server may have left a restore
+      } else if (may_resume && waiting != jobs_.end()) {
+        co_await run_request(run, *waiting);
+      } else if (may_resume && due != status_.destinations.end()) {
+        co_await back_up_on_schedule(run, *due);
       } else {
-        co_await clock().wait_until(job_added_, std::min(pending_at_, clock().mono() + kLookAgain));
+        co_await clock().wait_until(
+            job_added_, std::min(pending_at_, may_resume ? clock().mono() + kLookAgain : resume_at_));
       }
     }
   }
 
   // A job that hangs must not keep its backup from being reported as old.
   rt::Task<> keep_reporting() {
-    for (;; co_await clock().sleep_for(kLookAgain)) status_.report(started_, now());
+    const Run run{server_, activity_};
+    for (bool is_first = true;; co_await clock().sleep_for(kLookAgain))
+      co_await report(run, std::exchange(is_first, false));
   }
 
   const Server server_;
   Status status_;
   Activity activity_;
   const api::Seconds started_ = now();
-  rt::MonoTime backup_at_ = clock().mono() + kAfterStart, pending_at_ = clock().mono();
-  rt::Duration retry_ = kFirstRetry, attempt_delay_ = kPendingPoll;
+  std::map<std::string, Attempt> attempts_;  // by destination
+  rt::MonoTime pending_at_ = clock().mono(), resume_at_ = clock().mono();
+  rt::Duration attempt_delay_ = kPendingPoll;
   const rt::MonoTime patient_until_ = clock().mono() + kAfterStart;
   rt::MonoTime attempt_at_;
   std::string last_pending_, replaced_node_;
   bool is_stopped_ = false, has_tasks_ = false, has_news_ = false;
   std::deque<std::shared_ptr<Job>> jobs_;
+  std::shared_ptr<Job> running_;
+  bool is_interruptible_ = false;  // the running job
+  Plea plea_ = Plea::kNone;
   rt::Event job_added_, job_ended_;
   client::Informer operations_{server_.admin,        clock(), *server_.process.random,
                                volumes::kOperations, "",      client::ListOptions()};

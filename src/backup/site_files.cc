@@ -135,8 +135,9 @@ Result<void> collect_site_files(const instance::Options& options, const std::str
   FileCopy whole;
   for (const std::string& path : volumes) whole.skipped.insert(real_path(path));
   FileCopy bounded{whole.skipped, kConfigFileMax, kConfigBytesMax};
-  bounded.skipped.insert({real_path(options.data_dir), real_path(options.write_kubeconfig),
-                          real_path(options.backup_destination)});
+  bounded.skipped.insert({real_path(options.data_dir), real_path(options.write_kubeconfig)});
+  for (const std::string& destination : options.backup_destinations)
+    bounded.skipped.insert(real_path(destination));
   // A configuration file in / or /etc has no directory of its own.
   if (!config.empty() && config != "/etc") MK_TRY(bounded.run(config, directory + "/config"));
   MK_TRY(whole.run(real_path(options.paths().manifests()), directory + "/manifests"));

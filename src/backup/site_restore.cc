@@ -11,6 +11,7 @@
 #include "mk/base/strings.h"
 #include "mk/instance/health_notes.h"
 #include "mk/snapshots/snapshots.h"
+#include "password.h"
 #include "restore.h"
 #include "site_files.h"
 #include "succession.h"
@@ -28,28 +29,29 @@ std::string present_cluster_id(const instance::Options& options) {
 }
 
 Result<Manifest> download_site(const instance::Options& options, const Choice& choice,
-                               const std::string& directory) {
+                               const std::string& directory, std::string& password) {
   MK_TRY(check_settings(options));
-  const auto password = read_password(options);
-  MK_ASSIGN(const Destination destination,
-            Destination::open(options, password.value_or(""), directory + "/transit"));
-  MK_TRY(password);
-  MK_TRY(restic::installed_version());
-  const Catalog catalog(destination, "", std::make_shared<restic::Control>());
-  MK_ASSIGN(auto listed, catalog.list());
-  if (listed.empty())
-    return Error(Reason::kNotFound,
-                 destination.text() + " holds no backup; check the path, and that its disk is mounted");
-  std::erase_if(listed, [&choice](const Listed& each) { return !each.fits(choice); });
-  if (listed.empty()) return Error(Reason::kNotFound, "there is no such backup; `mk backup list` shows them");
-  fmt::print("restoring backup {}, made {} on {}\n", listed.back().number, listed.back().time,
-             listed.back().server);
-  MK_TRY(catalog.program(kSiteRepository).restore(listed.back().snapshot, directory));
+  MK_ASSIGN(const AllBackups all,
+            find_backups(options, directory + "/transit", "", std::make_shared<restic::Control>()));
+  for (const std::string& note : all.notes) fmt::print("warning: {}\n", note);
+  if (all.backups.empty())
+    return Error(Reason::kNotFound, join(options.backup_destinations, " and ") +
+                                        " holds no backup; check the path, and that its disk is mounted");
+  const auto found =
+      std::ranges::find_if(all.backups, [&choice](const Located& each) { return each.backup.fits(choice); });
+  if (found == all.backups.end())
+    return Error(Reason::kNotFound, "there is no such backup; `mk backup list` shows them");
+  const auto& [catalog, backup] = *found;
+  fmt::print("restoring backup {}, made {} on {}\n", backup.number, backup.time, backup.server);
+  if (auto restored = catalog.program(backup.repository).restore(backup.snapshot, directory); !restored.ok())
+    return std::move(restored).error().wrap(
+        fmt::format("backup {} could not be read; --number chooses another", backup.number));
+  password = catalog.destination().password_of(backup.repository);
   MK_ASSIGN(const std::string text, read_file(directory + "/" + kManifestFile));
   MK_ASSIGN(const api::Json json, api::parse_json(text));
-  MK_ASSIGN(Manifest manifest, Manifest::from_json(json));
-  if (choice.number != 0) return manifest;
-  ChosenBackup chosen = prefer_consistent(catalog, std::move(manifest));
+  ChosenBackup chosen;
+  MK_ASSIGN(chosen.manifest, Manifest::from_json(json));
+  if (choice.number == 0) prefer_consistent(all, chosen);
   for (const std::string& note : chosen.notes) fmt::print("note: {}\n", note);
   return std::move(chosen.manifest);
 }
@@ -71,14 +73,14 @@ Result<void> write_site_plan(const instance::Options& options, const Manifest& m
 
 Result<void> restore_site_from(instance::Options& options, const Choice& choice,
                                const std::string& directory) {
-  MK_ASSIGN(const Manifest manifest, download_site(options, choice, directory));
+  std::string password;
+  MK_ASSIGN(const Manifest manifest, download_site(options, choice, directory, password));
   const auto snapshots = names_in(directory + "/" + kSnapshotDirectory);
   const auto snapshot =
       std::ranges::find_if(snapshots, [](const std::string& name) { return !name.starts_with('.'); });
   if (snapshot == snapshots.end())
     return Error(Reason::kInvalid, "the backup holds no snapshot of the cluster");
   MK_ASSIGN(const std::string token, read_file(directory + "/" + kTokenFile));
-  MK_ASSIGN(const std::string password, read_password(options));
   MK_TRY(write_site_plan(options, manifest));
   instance::Options reset = options;
   reset.token = trim(token);
@@ -86,8 +88,7 @@ Result<void> restore_site_from(instance::Options& options, const Choice& choice,
   reset.cluster_reset_restore_path = fmt::format("{}/{}/{}", directory, kSnapshotDirectory, *snapshot);
   if (snapshots::reset_cluster(std::move(reset)) != 0)
     return Error(Reason::kInternalError, "the site was not restored");
-  MK_TRY(write_file(password_path(options), password + "\n", 0600));
-  MK_TRY(write_file(password_shown_mark(options), "", 0600));
+  MK_TRY(adopt_password(options, password));
   MK_ASSIGN(const std::string settings, install_site_files(options, directory));
   if (!settings.empty())
     fmt::print("The old server's settings are in {}, without its name and addresses.\n", settings);
@@ -156,6 +157,7 @@ rt::Task<Result<void>> continue_site_restore(const Run& run, std::string& replac
   if (system.uid() == manifest.site && api::str(plan, "formerCluster") != run.server.files.cluster_id) {
     MK_CO_TRY(co_await mark_missing(run, manifest, ""));
     MK_CO_TRY(co_await remove_at_once(run, api::resources::kLeases, kTurnLease));
+    (void)co_await share_adopted_password(run);  // The next backup repeats it.
     // A machine with the name of a node is that node's successor, and no other's. A repeated attempt may find
     // the Node that it has registered itself.
     MK_CO_ASSIGN(const api::Object own,

@@ -2,22 +2,24 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
+#include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 
-#include "destination.h"
 #include "mk/base/files.h"
 #include "mk/base/log.h"
 #include "mk/base/metrics.h"
 #include "mk/rt/clock.h"
 #include "operation_steps.h"
 #include "operations.h"
+#include "password.h"
 
 namespace mk::backup {
 namespace {
 
 constexpr Metric kBackupFailing{
     "mk_backup_failing", "gauge",
-    "1 if the last backup, its pruning or the last check of the backups has failed."};
+    "1 if the last backup, its pruning or the last check has failed, or backups are damaged or missing."};
 constexpr Metric kBackupTime{"mk_backup_timestamp_seconds", "gauge", "Time of the newest backup."};
 constexpr Metric kVolumeTime{"mk_backup_volume_timestamp_seconds", "gauge",
                              "Time of the newest backup of a volume; 0 if it has none."};
@@ -33,79 +35,118 @@ std::int64_t seconds_of(const std::string& time) {
   return parsed ? rt::unix_seconds(*parsed) : 0;
 }
 
+// `key` tells the problems of one reason apart.
+void add_problem(std::map<std::string, LastingProblem>& out, const std::string& key, LastingProblem problem) {
+  out.emplace(problem.reason + " " + key, std::move(problem));
+}
+
+void add_recorded_problems(const DestinationRecord& record, std::map<std::string, LastingProblem>& out) {
+  if (record.has_lost_backups())
+    add_problem(out, record.name,
+                {"", "BackupMissing",
+                 describe_lost(record) +
+                     ". mk deletes no old backup meanwhile. `mk backup check` finds those that are back",
+                 fmt::format("{}    # only if they are gone for good", kAcceptLossCommand)});
+  for (const Damage& each : record.damage) {
+    if (each.is_accepted) continue;
+    add_problem(
+        out, record.name + each.repository,
+        {"", "BackupCheckFailed",
+         fmt::format("in {}, {}. `mk backup list` marks the backups that use it", record.address,
+                     describe_damage(each)),
+         each.is_retired ? fmt::format("{}    # only if you can do without them; they stay until they expire",
+                                       kAcceptLossCommand)
+                         : "mk backup now    # it repairs the damage; replace a disk that is failing"});
+  }
+}
+
 }  // namespace
 
-// What was true of another destination says nothing of this one.
+// The first destination is at the top of the file, where earlier releases read it.
 Status::Status(const instance::Options& options) : options_(options) {
-  const auto json = api::parse_json(read_file(status_path(options)).value_or(""));
-  if (!json.ok() || api::str(*json, "destination") != options.backup_destination) return;
-  if (auto manifest = Manifest::from_json(api::Json(api::object(*json, "newest"))); manifest.ok())
-    newest = std::move(*manifest);
-  backup_error = api::str(*json, "backupError");
-  prune_error = api::str(*json, "pruneError");
-  check_error = api::str(*json, "checkError");
-  other_writer = api::str(*json, "otherWriter");
-  checked = api::str(*json, "checked");
-  checks = api::num(*json, "checks");
+  const api::Json json = api::parse_json(read_file(status_path(options)).value_or("")).value_or(api::Json());
+  api::JsonArray saved = api::list(json, "others");
+  saved.push_back(json);
+  for (const std::string& address : options.backup_destinations) {
+    DestinationStatus& out = destinations.emplace_back(DestinationStatus{address});
+    for (const api::Json& each : saved) {
+      if (api::str(each, "destination") != address || !api::record::decode_into(each, out)) continue;
+      if (auto manifest = Manifest::from_json(api::Json(api::object(each, "newest"))); manifest.ok())
+        out.newest = std::move(*manifest);
+    }
+  }
 }
 
 void Status::save() const {
-  if (options_.backup_destination.empty()) return;
-  const api::Json json = api::JsonObject{{"destination", options_.backup_destination},
-                                         {"newest", newest ? newest->to_json() : api::Json()},
-                                         {"backupError", backup_error},
-                                         {"pruneError", prune_error},
-                                         {"checkError", check_error},
-                                         {"otherWriter", other_writer},
-                                         {"checked", checked},
-                                         {"checks", checks}};
+  if (destinations.empty()) return;
+  api::JsonArray all;
+  for (const DestinationStatus& each : destinations) {
+    all.push_back(api::record::encode(each));
+    api::set(all.back(), "newest", each.newest ? each.newest->to_json() : api::Json());
+  }
+  api::Json json = all.front();
+  all.erase(all.begin());
+  api::set(json, "others", std::move(all));
   const std::string text = api::to_json(json);
   if (read_file(status_path(options_)).value_or("") == text) return;
   if (const auto saved = write_file(status_path(options_), text, 0600); !saved.ok())
     Log("node").warn("cannot save the state of backups", "error", saved.error().message());
 }
 
-std::optional<api::Seconds> Status::due(int count, api::Seconds started) const {
+std::optional<api::Seconds> Status::due(const DestinationStatus& destination, int count,
+                                        api::Seconds started) const {
   const auto schedule = api::CronSchedule::parse(options_.backup_schedule_cron);
-  if (!schedule.ok() || options_.backup_destination.empty() || options_.is_copy) return std::nullopt;
+  if (!schedule.ok() || options_.is_copy) return std::nullopt;
   // The first backup is due at once.
+  const std::optional<Manifest>& last = destination.newest;
   std::optional<api::Seconds> at =
-      newest ? api::Seconds(std::chrono::seconds(seconds_of(newest->time))) : started;
+      last ? api::Seconds(std::chrono::seconds(seconds_of(last->time))) : started;
   const api::TimeZone zone = api::TimeZone::local();
-  for (int missed = newest ? 0 : 1; at && missed < count; ++missed) at = schedule->next(*at, zone);
+  for (int missed = last ? 0 : 1; at && missed < count; ++missed) at = schedule->next(*at, zone);
   return at;
 }
 
-std::map<std::string, LastingProblem> Status::problems(api::Seconds started, api::Seconds now) const {
-  std::map<std::string, LastingProblem> out;
-  const auto add = [&out](const std::string& key, LastingProblem problem) {
-    out.emplace(problem.reason + " " + key, std::move(problem));
+bool Status::needs_repair(const DestinationStatus& destination) const {
+  return std::ranges::any_of(records, [&destination](const DestinationRecord& each) {
+    return each.address == destination.address && each.needs_repair() && destination.newest &&
+           each.last_number == destination.newest->number;
+  });
+}
+
+const Manifest* Status::newest() const {
+  const Manifest* out = nullptr;
+  for (const DestinationStatus& each : destinations)
+    if (each.newest && (out == nullptr || each.newest->number > out->number)) out = &*each.newest;
+  return out;
+}
+
+void Status::add_problems(const DestinationStatus& destination, api::Seconds started, api::Seconds now,
+                          Problems& out) const {
+  const auto add = [&](const std::string& key, LastingProblem problem) {
+    if (destinations.size() > 1) problem.what = fmt::format("in {}, {}", destination.address, problem.what);
+    add_problem(out, destination.address + key, std::move(problem));
   };
-  const std::string age = newest ? "the newest is from " + newest->time : "there is none yet";
-  if (!backup_error.empty())
-    add("", {"", "BackupFailed", fmt::format("the last backup failed, and {}: {}", age, backup_error),
-             "mk backup now    # after you removed the cause"});
-  else if (const auto late = due(2, started);
+  const std::optional<Manifest>& last = destination.newest;
+  const std::string age = last ? "the newest is from " + last->time : "there is none yet";
+  if (!destination.backup_error.empty())
+    add("",
+        {"", "BackupFailed", fmt::format("the last backup failed, and {}: {}", age, destination.backup_error),
+         "mk backup now    # after you removed the cause"});
+  else if (const auto late = due(destination, 2, started);
            late && now >= *late && now >= started + std::chrono::minutes(10))
     add("", {"", "BackupOld", "at least two scheduled backups are missing; " + age, "mk backup now"});
-  if (!prune_error.empty())
-    add("", {"", "BackupPruneFailed", "old backups were not deleted: " + prune_error, "mk backup check"});
-  if (!check_error.empty())
-    add("", {"", "BackupCheckFailed", "the backups could not be read back: " + check_error,
-             "mk backup check    # if the destination is damaged, choose another --backup-destination"});
-  if (!other_writer.empty())
+  if (!destination.prune_error.empty())
+    add("", {"", "BackupPruneFailed", "old backups were not deleted: " + destination.prune_error,
+             "mk backup check; mk backup now"});
+  if (!destination.check_error.empty())
+    add("", {"", "BackupCheckFailed", "the backups could not be read back: " + destination.check_error,
+             "mk backup check    # after you removed the cause"});
+  if (!destination.other_writer.empty())
     add("", {"", "BackupDestinationShared",
-             "a restored copy of this cluster on " + other_writer +
+             "a restored copy of this cluster on " + destination.other_writer +
                  " adds backups to the same destination, so the newest may not be this cluster's",
              "mk backup list    # then stop that copy, and delete its backups"});
-  if (!marks_error.empty())
-    add("", {"", "RestoreWaiting", "the restore of the site cannot continue yet: " + marks_error,
-             "mk kubectl get validatingwebhookconfigurations,mutatingwebhookconfigurations"});
-  if (newest && options_.backup_password_file.empty() && !file_exists(password_shown_mark(options_)))
-    add("", {"", "BackupPasswordNotSaved",
-             "no backup can be restored on another machine without the password, which only the servers have",
-             "mk backup password    # and keep it outside the cluster"});
-  for (const Entry& entry : newest ? newest->entries : std::vector<Entry>()) {
+  for (const Entry& entry : last ? last->entries : std::vector<Entry>()) {
     if (!entry.error.empty())
       add(entry.repository,
           {entry.subject(), "VolumeBackupFailed",
@@ -119,6 +160,23 @@ std::map<std::string, LastingProblem> Status::problems(api::Seconds started, api
                                  entry.inconsistency,
                              "mk backup now    # after you removed the cause"});
   }
+}
+
+Status::Problems Status::problems(api::Seconds started, api::Seconds now) const {
+  Problems out;
+  const auto add = [&out](const std::string& key, LastingProblem problem) {
+    add_problem(out, key, std::move(problem));
+  };
+  for (const DestinationStatus& each : destinations) add_problems(each, started, now, out);
+  for (const DestinationRecord& each : records) add_recorded_problems(each, out);
+  if (!marks_error.empty())
+    add("", {"", "RestoreWaiting", "the restore of the site cannot continue yet: " + marks_error,
+             "mk kubectl get validatingwebhookconfigurations,mutatingwebhookconfigurations"});
+  if (newest() != nullptr && options_.backup_password_file.empty() &&
+      !file_exists(password_shown_mark(options_)))
+    add("", {"", "BackupPasswordNotSaved",
+             "no backup can be restored on another machine without the password, which only the servers have",
+             "mk backup password    # and keep it outside the cluster"});
   std::vector<Entry> restores = images;
   for (const Operation& operation : operations) {
     if (operation.status.message.empty() || operation.status.phase == volumes::Phase::kCancelling) continue;
@@ -150,11 +208,19 @@ void Status::report(api::Seconds started, api::Seconds now) {
 }
 
 std::string Status::metrics() const {
-  if (options_.backup_destination.empty()) return "";
+  if (destinations.empty()) return "";
   MetricSet out;
-  out.set(kBackupFailing, "", backup_error.empty() && prune_error.empty() && check_error.empty() ? 0 : 1);
-  out.set(kBackupTime, "", static_cast<double>(newest ? seconds_of(newest->time) : 0));
-  for (const Entry& entry : newest ? newest->entries : std::vector<Entry>()) {
+  const bool is_failing =
+      std::ranges::any_of(destinations,
+                          [](const DestinationStatus& each) {
+                            return !(each.backup_error + each.prune_error + each.check_error).empty();
+                          }) ||
+      std::ranges::any_of(records,
+                          [](const DestinationRecord& each) { return !describe_problems(each).empty(); });
+  const Manifest* last = newest();
+  out.set(kBackupFailing, "", is_failing ? 1 : 0);
+  out.set(kBackupTime, "", static_cast<double>(last != nullptr ? seconds_of(last->time) : 0));
+  for (const Entry& entry : last != nullptr ? last->entries : std::vector<Entry>()) {
     if (entry.volume.empty()) continue;
     const std::string labels = fmt::format("{},{},{}", metric_label("namespace", entry.ns),
                                            metric_label("persistentvolumeclaim", entry.claim),

@@ -10,34 +10,59 @@
 #include "mk/base/problems.h"
 #include "mk/instance/options.h"
 #include "mk/volumes/operation.h"
+#include "record.h"
 
 namespace mk::backup {
+
+// The outcome of this server's jobs in one destination.
+struct DestinationStatus {
+  std::string address = {};
+  std::optional<Manifest> newest = {};  // a summary
+  std::string backup_error = {}, prune_error = {}, check_error = {};
+  std::string other_writer = {};  // a server of another cluster that has added a backup since this one's last
+  std::string checked = {};       // when the last check ended
+  std::int64_t checks = 0;        // their number, which selects the part that the next one reads
+
+  static void fields(auto&& field) {
+    constexpr auto kAlways = api::record::Form::kAlways;
+    field("destination", &DestinationStatus::address);
+    field("backupError", &DestinationStatus::backup_error, kAlways);
+    field("pruneError", &DestinationStatus::prune_error, kAlways);
+    field("checkError", &DestinationStatus::check_error, kAlways);
+    field("otherWriter", &DestinationStatus::other_writer, kAlways);
+    field("checked", &DestinationStatus::checked, kAlways);
+    field("checks", &DestinationStatus::checks, kAlways);
+  }
+};
 
 // What a server knows of its backups, and reports. It lasts through a restart.
 class Status {
  public:
   explicit Status(const instance::Options& options);
 
-  std::optional<Manifest> newest;  // a summary
-  std::string backup_error, prune_error, check_error;
-  std::string other_writer;  // a server of another cluster that has added a backup since this one's last
-  std::string checked;       // when the last check ended
-  std::int64_t checks = 0;   // their number, which selects the part that the next one reads
+  std::vector<DestinationStatus> destinations;  // in the order of the setting
 
   // These are not saved.
-  std::string marks_error;    // of the writes to volumes that follow a restore of the cluster
-  std::vector<Entry> images;  // whose restore waits, with their errors
+  std::vector<DestinationRecord> records;  // of those destinations, as the API has them
+  std::string marks_error;                 // of the writes to volumes that follow a restore of the cluster
+  std::vector<Entry> images;               // whose restore waits, with their errors
   std::vector<volumes::Operation> operations;  // that have not ended
 
   void save() const;
   // The time at which `count` scheduled backups will have been missed; nullopt: there is no schedule.
-  std::optional<api::Seconds> due(int count, api::Seconds started) const;
+  std::optional<api::Seconds> due(const DestinationStatus& destination, int count,
+                                  api::Seconds started) const;
+  bool needs_repair(const DestinationStatus& destination) const;
   // Tells the log and `mk doctor`.
   void report(api::Seconds started, api::Seconds now);
   std::string metrics() const;
 
  private:
-  std::map<std::string, LastingProblem> problems(api::Seconds started, api::Seconds now) const;
+  using Problems = std::map<std::string, LastingProblem>;
+  void add_problems(const DestinationStatus& destination, api::Seconds started, api::Seconds now,
+                    Problems& out) const;
+  Problems problems(api::Seconds started, api::Seconds now) const;
+  const Manifest* newest() const;
 
   const instance::Options& options_;
   const ProblemReporter reporter_;

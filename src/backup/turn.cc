@@ -1,5 +1,8 @@
 #include "turn.h"
 
+#include <algorithm>
+#include <array>
+
 #include "mk/api/editors/coordinationv1.h"
 #include "mk/api/resource.h"
 
@@ -9,9 +12,20 @@ namespace {
 using api::resources::kLeases;
 using Lease = api::coordinationv1::Lease;
 
+constexpr std::string_view kPleaKey = "mk.io/backup-request";
+constexpr std::array<std::string_view, 3> kPleaNames{"", "yield", "cancel"};
 constexpr std::chrono::seconds kTurnRenewal(10), kTurnGivenUp(45), kTurnExpiry(60);
 
-// The write is conditional on `present`, which may be empty.
+std::string own_holder(const Run& run) {
+  return std::to_string(run.server.files.server_id);
+}
+
+Plea plea_in(const api::Object& lease) {
+  const auto* found = std::ranges::find(kPleaNames, lease.annotation(kPleaKey));
+  return found == kPleaNames.end() ? Plea::kNone : static_cast<Plea>(found - kPleaNames.begin());
+}
+
+// The write is conditional on `present`, which may be empty. It removes a plea.
 rt::Task<Result<api::Object>> write_turn(const Run& run, api::Object present, std::string holder) {
   api::Draft<Lease> lease;
   lease.set_kind();
@@ -27,7 +41,7 @@ rt::Task<Result<api::Object>> write_turn(const Run& run, api::Object present, st
 }
 
 // A Lease expires when this server has seen no change for a minute, so the servers' clocks need not agree.
-rt::Task<Result<api::Object>> take_turn(const Run& run, std::string self) {
+rt::Task<Result<api::Object>> take_turn(const Run& run, std::string self, Plea own) {
   rt::Clock& clock = *run.server.process.clock;
   std::string version;
   rt::MonoTime changed_at;
@@ -41,11 +55,12 @@ rt::Task<Result<api::Object>> take_turn(const Run& run, std::string self) {
       if (taken.ok() || !(taken.error().is(Reason::kConflict) || taken.error().is(Reason::kAlreadyExists)))
         co_return taken;
     }
+    if (own != Plea::kNone) MK_CO_TRY(co_await plead(run, own));
     run.show("waiting for the job of another server");
   }
 }
 
-rt::Task<> renew_turn(const Run& run, api::Object& lease, std::string self) {
+rt::Task<> renew_turn(const Run& run, std::string self, Plea& heard) {
   rt::Clock& clock = *run.server.process.clock;
   for (rt::MonoTime renewed_at = clock.mono(); clock.mono() - renewed_at < kTurnGivenUp;) {
     co_await clock.sleep_for(kTurnRenewal);
@@ -53,10 +68,8 @@ rt::Task<> renew_turn(const Run& run, api::Object& lease, std::string self) {
     const auto present = co_await run.find(kLeases, kTurnLease);
     if (!present.ok()) continue;
     if (!*present || Lease(*present).spec().holder_identity() != self) co_return;
-    if (auto renewed = co_await write_turn(run, *present, self); renewed.ok()) {
-      lease = std::move(*renewed);
-      renewed_at = clock.mono();
-    }
+    heard = std::max(heard, plea_in(*present));
+    if ((co_await write_turn(run, *present, self)).ok()) renewed_at = clock.mono();
   }
 }
 
@@ -66,15 +79,35 @@ rt::Task<> keep_result(rt::Task<Result<api::Json>> work, Result<api::Json>& resu
 
 }  // namespace
 
-rt::Task<Result<api::Json>> in_turn(const Run& run, rt::Task<Result<api::Json>> work) {
-  const std::string self = std::to_string(run.server.files.server_id);
-  MK_CO_ASSIGN(api::Object lease, co_await take_turn(run, self));
+rt::Task<Result<api::Json>> in_turn(const Run& run, rt::Task<Result<api::Json>> work, Plea own, Plea& heard) {
+  MK_CO_TRY(co_await take_turn(run, own_holder(run), own));
   Result<api::Json> result =
       Error(Reason::kServiceUnavailable, "this server could not renew the Lease kube-system/mk-backup");
-  // If the release fails, the Lease expires.
-  if (co_await rt::race(keep_result(std::move(work), result), renew_turn(run, lease, self)) == 0)
-    (void)co_await write_turn(run, lease, "");
+  co_await rt::race(keep_result(std::move(work), result), renew_turn(run, own_holder(run), heard));
   co_return result;
+}
+
+rt::Task<> end_turn(const Run& run) {
+  constexpr int kAttempts = 3;  // A plea may change the Lease meanwhile.
+  for (int attempt = 0; attempt < kAttempts; ++attempt) {
+    const auto present = co_await run.find(kLeases, kTurnLease);
+    if (!present.ok() || !*present || Lease(*present).spec().holder_identity() != own_holder(run)) co_return;
+    const auto written = co_await write_turn(run, *present, "");
+    if (written.ok() || !written.error().is(Reason::kConflict)) co_return;
+  }
+}
+
+// A plea is written once, because each change of the Lease delays its expiry.
+rt::Task<Result<bool>> plead(const Run& run, Plea plea) {
+  MK_CO_ASSIGN(const api::Object present, co_await run.find(kLeases, kTurnLease));
+  const auto holder = present ? Lease(present).spec().holder_identity() : "";
+  if (holder.empty() || holder == own_holder(run)) co_return false;
+  if (plea_in(present) >= plea) co_return true;
+  api::Draft<Lease> change;
+  change.metadata().annotations()[kPleaKey].set(kPleaNames.at(static_cast<std::size_t>(plea)));
+  MK_CO_TRY(co_await run.server.admin.patch(kLeases, kTurnLease, "", client::PatchType::kMerge,
+                                            change.patch(), client::WriteOptions()));
+  co_return true;
 }
 
 }  // namespace mk::backup

@@ -24,7 +24,7 @@
 #include "usage.h"
 #include "volume_operations.h"
 
-// `mk backup`: list, password and the restore of a site need no running server.
+// `mk backup`: list, password and the restore of a site also work without a running server.
 namespace mk::cmd {
 namespace {
 
@@ -87,12 +87,13 @@ Result<std::string> parse_until(std::string text) {
   return rt::format_time(rt::WallTime(instant.time_since_epoch()));
 }
 
-int back_up_now(const AdminFlags& flags, bool is_json) {
-  const auto result = run_backup_job(flags.kubeconfig(), "now", {});
-  const int exit_code = print_entries(result, "saved", is_json);
-  if (!result.ok() || is_json) return exit_code;
-  const std::int64_t number = api::num(*result, "number");
-  fmt::print("made backup {}\n", number);
+int print_made(const api::Json& result) {
+  const std::string address = terminal_text(api::str(result, "destination")),
+                    error = terminal_text(api::str(result, "error"));
+  if (!error.empty()) return fail("backup", Error(Reason::kInternalError, error).wrap(address));
+  const int exit_code = print_entries(result, "saved", false);
+  const std::int64_t number = api::num(result, "number");
+  fmt::print("made backup {}{}{}\n", number, address.empty() ? "" : " in ", address);
   if (number == 1)
     std::puts(
         "A restore on another machine needs the output of `mk backup password`. Keep it outside the "
@@ -100,20 +101,75 @@ int back_up_now(const AdminFlags& flags, bool is_json) {
   return exit_code;
 }
 
-int print_backups(const instance::Options& options, bool is_json) {
-  auto listed = with_progress("listing", [&] { return backup::list_backups(options); });
+int back_up_now(const AdminFlags& flags, bool is_json) {
+  const auto result = run_backup_job(flags.kubeconfig(), "now", {});
+  if (!result.ok()) return fail("backup", result.error());
+  api::JsonArray all = api::list(*result, "destinations");
+  if (all.empty()) all.push_back(*result);
+  if (is_json) std::puts(api::to_json(*result).c_str());
+  int exit_code = 0;
+  for (const api::Json& each : all) {
+    if (!is_json) exit_code |= print_made(each);
+    const auto is_failed = [](const api::Json& part) {
+      return !api::str(part, "error").empty() || !api::str(part, "inconsistency").empty();
+    };
+    if (is_failed(each) || std::ranges::any_of(api::list(each, "items"), is_failed)) exit_code = 1;
+  }
+  return exit_code;
+}
+
+// The server answers, unless it does not run, is of an earlier release, or has other backups than those that
+// are meant.
+Result<api::Json> ask_or_read(const AdminFlags& flags, const std::vector<std::string>& own_arguments,
+                              const std::string& verb, const std::function<Result<api::Json>()>& read) {
+  const bool is_remote = flags.flags().is_named("kubeconfig");
+  const auto names = [&own_arguments](std::string_view flag) {
+    return std::ranges::any_of(own_arguments,
+                               [flag](const std::string& each) { return each.starts_with(flag); });
+  };
+  if (names("--backup-destination") || names("--backup-password-file")) return read();
+  const std::vector<std::string>& own = flags.options().backup_destinations;
+  auto answer = run_backup_job(flags.kubeconfig(), verb, {});
+  if (answer.ok() ? is_remote || own.empty() || api::strings(*answer, "destinations") == own : is_remote)
+    return answer;
+  auto local = read();
+  return local.ok() || answer.ok() || !own.empty() ? local : answer;
+}
+
+int print_backups(const AdminFlags& flags, const std::vector<std::string>& own_arguments, bool is_json) {
+  const auto listed = ask_or_read(flags, own_arguments, "list", [&flags] {
+    return with_progress("listing", [&flags] { return backup::list_backups(flags.options()); });
+  });
   if (!listed.ok()) return fail("backup", listed.error());
+  for (const std::string& note : api::strings(*listed, "notes"))
+    fmt::print(stderr, "warning: {}\n", terminal_text(note));
   if (is_json) {
-    print_json_items(std::move(*listed));
+    print_json_items(api::list(*listed, "items"));
     return 0;
   }
-  fmt::print("{:>6}  {:<20}  {:>7}  {:>8}  {:>8}  {}\n", "NUMBER", "TIME", "VOLUMES", "SIZE", "PROBLEMS",
-             "SERVER");
-  for (const api::Json& each : *listed)
-    fmt::print("{:>6}  {:<20}  {:>7}  {:>8}  {:>8}  {}\n", api::num(each, "number"),
-               terminal_text(api::str(each, "time")), api::num(each, "volumes"),
-               size_text(api::num(each, "bytes")), api::num(each, "problems"),
-               terminal_text(api::str(each, "server")));
+  static constexpr char kRow[] = "{:>6}  {:<20}  {:>7}  {:>8}  {:>8}  {:<16}  {:<10}  {}\n";
+  fmt::print(kRow, "NUMBER", "TIME", "VOLUMES", "SIZE", "PROBLEMS", "SERVER", "STATE", "DESTINATION");
+  for (const api::Json& each : api::list(*listed, "items"))
+    fmt::print(kRow, api::num(each, "number"), terminal_text(api::str(each, "time")),
+               api::num(each, "volumes"), size_text(api::num(each, "bytes")), api::num(each, "problems"),
+               terminal_text(api::str(each, "server")), terminal_text(api::str(each, "state", "Unknown")),
+               terminal_text(api::str(each, "destination")));
+  return 0;
+}
+
+// Prints each text of the result's list `key`, and then the ways out of the operations.
+int run_listing_job(const AdminFlags& flags, const std::string& verb, const char* key, const char* nothing,
+                    bool is_json) {
+  const auto result = run_backup_job(flags.kubeconfig(), verb, {});
+  if (!result.ok()) return fail("backup", result.error());
+  if (is_json) {
+    print_json(*result);
+    return 0;
+  }
+  if (api::list(*result, key).empty()) std::puts(nothing);
+  for (const std::string& each : api::strings(*result, key)) fmt::print("{}: {}\n", key, terminal_text(each));
+  for (const std::string& each : api::strings(*result, "operations"))
+    fmt::print("A restore or a move continues. {}\n", terminal_text(each));
   return 0;
 }
 
@@ -191,17 +247,22 @@ int run_quiet_job(const AdminFlags& flags, const std::string& verb, const api::J
                   const std::string& success, bool is_json) {
   const auto result = run_backup_job(flags.kubeconfig(), verb, request);
   if (!result.ok()) return fail("backup", result.error());
-  std::puts(is_json ? api::to_json(*result).c_str() : success.c_str());
+  std::puts(is_json ? api::to_json(*result).c_str()
+                    : (success + terminal_text(api::str(*result, "exception"))).c_str());
   return 0;
 }
 
-int print_password(const instance::Options& options, bool is_json) {
-  const auto password = backup::show_password(options);
-  if (!password.ok()) return fail("backup", password.error());
+int print_password(const AdminFlags& flags, const std::vector<std::string>& own_arguments, bool is_json) {
+  const auto answer = ask_or_read(flags, own_arguments, "password", [&flags]() -> Result<api::Json> {
+    MK_ASSIGN(const std::string password, backup::show_password(flags.options()));
+    return api::Json(api::JsonObject{{"password", password}});
+  });
+  if (!answer.ok()) return fail("backup", answer.error());
+  const std::string password(api::str(*answer, "password"));
   if (is_json)
-    print_json(api::JsonObject{{"password", *password}});
+    print_json(api::JsonObject{{"password", password}});
   else
-    std::puts(password->c_str());
+    std::puts(password.c_str());
   return 0;
 }
 
@@ -224,10 +285,14 @@ int backups(std::vector<std::string> arguments) {
   }
   if (!what.is_empty()) return refuse_usage("backup", "only `mk backup restore` selects what to restore");
   if (verb == "now") return back_up_now(flags, call.is_json);
-  if (verb == "list") return print_backups(flags.options(), call.is_json);
+  if (verb == "list") return print_backups(flags, arguments, call.is_json);
+  if (verb == "cancel")
+    return run_listing_job(flags, verb, "cancelled", "no backup or check is running", call.is_json);
+  if (verb == "accept-loss")
+    return run_listing_job(flags, verb, "accepted", "nothing is known to be lost", call.is_json);
   if (verb == "check")
     return run_quiet_job(flags, verb, {}, "all backups were read, and are intact", call.is_json);
-  if (verb == "password") return print_password(flags.options(), call.is_json);
+  if (verb == "password") return print_password(flags, arguments, call.is_json);
   const auto number = parse_int(call.operands.at(0));
   if (!number) return refuse_usage("backup", "NUMBER must be one that `mk backup list` shows");
   return run_quiet_job(flags, verb, {{"number", *number}}, "deleted backup " + call.operands[0],

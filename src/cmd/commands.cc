@@ -98,17 +98,19 @@ const std::vector<Command> kCommands{
      "back up and restore the whole site, with its volumes",
      backups,
      {{"now", "makes a backup", kTextOrJson},
-      {"list", "lists the backups of the destination", kTextOrJson},
+      {"list", "lists the backups of all destinations, with their state", kTextOrJson},
       {"check", "reads all backups back", kTextOrJson},
       {"password", "prints the password that a restore on a new machine needs", kTextOrJson},
       {"delete NUMBER", "deletes a backup", kTextOrJson},
+      {"cancel", "cancels the running backup or check, and the jobs that wait", kTextOrJson},
+      {"accept-loss", "ends the reports of backups that are missing or cannot be repaired", kTextOrJson},
       {"restore --site [--start]", "restores everything on this machine; mk must be stopped"},
       {"restore --node NODE", "restores the volumes and images that a node has lost", kTextOrJson},
       {"restore --claim NS/NAME", "restores one claim", kTextOrJson},
       {"restore --namespace NS", "restores the claims of a namespace", kTextOrJson}},
      {"at", "number", "start", "in-place", "as", "to-namespace", "dry-run", "skip-checks",
       "backup-destination", "backup-password-file", "kubeconfig", "data-dir", "config"},
-     "Run it on a server that has --backup-destination. A restore takes the newest consistent backup, unless "
+     "It asks a server that has --backup-destination. A restore takes the newest consistent backup, unless "
      "--at or "
      "--number selects another. The exit code is 1 if a volume has failed or is not consistent."},
     {"volume",

@@ -19,11 +19,6 @@
 namespace mk::host {
 namespace {
 
-struct HoldingMount {
-  std::string point;
-  bool shared = false, slave = false;
-};
-
 // The kernel names the mount of an open file, so links and covered mounts cannot mislead.
 Result<HoldingMount> mount_holding(const UniqueFd& file) {
   MK_ASSIGN(const std::string info, read_file(fmt::format("/proc/self/fdinfo/{}", file.get())));
@@ -35,7 +30,7 @@ Result<HoldingMount> mount_holding(const UniqueFd& file) {
   for (const auto line : split(table, '\n')) {
     const auto fields = split(line, ' ');
     if (fields.size() < 7 || fields[0] != id) continue;
-    HoldingMount out{std::string(fields[4])};
+    HoldingMount out{std::string(fields[4]), std::string(fields[2])};
     for (std::size_t i = 6; i < fields.size() && fields[i] != "-"; ++i) {
       out.shared = out.shared || fields[i].starts_with("shared:");
       out.slave = out.slave || fields[i].starts_with("master:");
@@ -110,6 +105,12 @@ Result<void> check_propagation(const std::string& source, std::string_view propa
       fmt::format("mountPropagation {0} needs a {1} mount, but {2} is on the mount {3}, which is none; "
                   "run `mount --make-rshared {3}` on the node",
                   propagation, both_ways ? "shared" : "shared or slave", source, holding->point));
+}
+
+Result<HoldingMount> mount_of(const std::string& path) {
+  const UniqueFd file(sys::open(path, O_PATH | O_CLOEXEC));
+  if (!file) return sys_error("open", path);
+  return mount_holding(file);
 }
 
 }  // namespace mk::host

@@ -438,12 +438,22 @@ std::vector<Setting> snapshot_settings() {
 
 std::vector<Setting> backup_settings() {
   return {
-      Setting("backup-destination", &Options::backup_destination,
+      Setting("backup-destination", &Options::backup_destinations,
               "turns on backups of the cluster, its volumes and its imported images: a directory, "
-              "sftp://USER@HOST/PATH or s3://BUCKET/FOLDER"),
+              "sftp://USER@HOST/PATH or s3://BUCKET/FOLDER; repeat it for several")
+          .repeated()
+          .checked([](Options& options) -> Result<void> {
+            std::erase(options.backup_destinations, "");
+            return ok();
+          }),
       Setting("backup-schedule-cron", &Options::backup_schedule_cron,
               "cron schedule of backups; empty: only on request"),
-      Setting("backup-retention", &Options::backup_retention, "number of backups to keep; 0 keeps all"),
+      Setting("backup-retention", &Options::backup_retention,
+              "number of newest backups to keep; 0 keeps all"),
+      Setting("backup-retention-weekly", &Options::backup_retention_weekly,
+              "number of weeks whose last backup is kept too; 0 if only backup-retention is set"),
+      Setting("backup-retention-monthly", &Options::backup_retention_monthly,
+              "number of months whose last backup is kept too; 0 if only backup-retention is set"),
       Setting("backup-password-file", &Options::backup_password_file,
               "file with the password of the backups (default: the one that `mk backup password` prints)"),
       Setting("backup-pause-seconds", &Options::backup_pause_seconds,

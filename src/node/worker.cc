@@ -193,8 +193,8 @@ kubelet::KubeletOptions kubelet_options(const WorkerOptions& worker) {
   out.resolv_conf = resolv_conf(options);
   out.version = kVersion;
   if (!worker.alone)
-    out.backup_repository = [options](const std::string& name) {
-      return backup::repository_of(options, name);
+    out.backup_repository = [options](const std::string& destination, const std::string& name) {
+      return backup::repository_of(options, destination, name);
     };
   return out;
 }

@@ -24,7 +24,8 @@ JsonObject header_of(const NodeJob& job) {
           {"tag", job.tag},
           {"pauseSeconds", job.pause_seconds},
           {"kibPerSecond", job.kib_per_second},
-          {"sparesTrash", job.spares_trash}};
+          {"sparesTrash", job.spares_trash},
+          {"destination", job.destination}};
 }
 
 JsonObject header_of(const Progress& progress) {
@@ -81,7 +82,8 @@ Result<JobMessage> decode_job(const Json& json) {
               bounded_text(json, "tag"),
               api::num(json, "pauseSeconds"),
               api::num(json, "kibPerSecond"),
-              api::flag(json, "sparesTrash")};
+              api::flag(json, "sparesTrash"),
+              std::string(api::str(json, "destination"))};
   if (job.pause_seconds < 0 || job.pause_seconds > INT32_MAX) return malformed_message();
   if (!api::record::decode_into(api::list(json, "items"), job.items)) return malformed_message();
   for (JobItem& item : job.items) {

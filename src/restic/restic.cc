@@ -56,6 +56,7 @@ Error error_of(const std::string& verb, const ChildExit& exit) {
   const Reason reason = says("wrong password")   ? Reason::kUnauthorized
                         : says("already locked") ? Reason::kConflict
                         : is_damaged             ? Reason::kInvalid
+                        : exit.code > 128        ? Reason::kTimeout
                                                  : Reason::kInternalError;
   const std::string why =
       exit.code == 128 + 9 ? "it was killed, probably for lack of memory" : summarize_errors(exit.errors);
@@ -98,6 +99,7 @@ Result<int> installed_version() {
 Result<std::string> Restic::run(const Call& call) const {
   const std::string program = rt::find_program("restic");
   if (program.empty()) MK_TRY(installed_version());
+  if (control_->stop) return Error(Reason::kTimeout, "restic was stopped");
   std::string output;
   const auto read_line = [&](std::string_view line) {
     if (!call.read_message) {
@@ -128,6 +130,8 @@ Result<std::string> Restic::run(const Call& call) const {
     *call.unread = "restic could not read " + summarize_errors(exit.errors);
   else if (exit.code != 0)
     return error_of(call.arguments.front(), exit);
+  if (output.size() >= kOutputMax)
+    return Error(Reason::kRequestEntityTooLarge, "restic printed more than 64 MiB");
   return output;
 }
 
@@ -204,15 +208,30 @@ Result<void> Restic::diff(const std::string& from, const std::string& to,
   return ok();
 }
 
-Result<void> Restic::forget(const std::vector<std::string>& snapshots) const {
-  Call call{{"forget", "--prune", "--quiet"}};
-  call.arguments.insert(call.arguments.end(), snapshots.begin(), snapshots.end());
+Result<void> Restic::prune(bool repacks) const {
+  Call call{{"prune", "--quiet"}};
+  if (!repacks) call.arguments.emplace_back("--max-repack-size=0");
   MK_TRY(run(call));
   return ok();
 }
 
 Result<void> Restic::check(const std::string& part) const {
-  MK_TRY(run({{"check", "--quiet", "--read-data-subset=" + part}}));
+  Call call{{"check", "--quiet"}};
+  if (!part.empty()) call.arguments.push_back("--read-data-subset=" + part);
+  MK_TRY(run(call));
+  return ok();
+}
+
+Result<void> Restic::rebuild_index() const {
+  constexpr int kRepairVersion = 16;
+  MK_ASSIGN(const int version, installed_version());
+  MK_TRY(version < kRepairVersion ? run({{"rebuild-index", "--quiet"}})
+                                  : run({{"repair", "index", "--quiet"}}));
+  return ok();
+}
+
+Result<void> Restic::salvage(const std::string& pack, const std::string& scratch) const {
+  MK_TRY(run({{"repair", "packs", "--quiet", pack}, nullptr, scratch}));
   return ok();
 }
 

@@ -13,14 +13,16 @@ namespace mk::backup {
 // kInvalid: a backup setting is malformed. The destination is not contacted.
 Result<void> check_settings(const instance::Options& options);
 
-// A repository of the destination, without its password.
-Result<restic::Repository> repository_of(const instance::Options& options, const std::string& name);
+// A repository of one of the destinations, without its password.
+Result<restic::Repository> repository_of(const instance::Options& options, const std::string& address,
+                                         const std::string& name);
 
-// Returns the password, and records that the operator has seen it.
+// Returns the password after it has tried it, and records that the operator has seen it.
 Result<std::string> show_password(const instance::Options& options);
 
-// The oldest first, with number, time, server, volumes, bytes and problems.
-Result<api::JsonArray> list_backups(const instance::Options& options);
+// {"items": [...], "errors": [...]}. The oldest backup is first, with number, time, server, volumes, bytes,
+// problems and destination. Only a running server knows their state.
+Result<api::Json> list_backups(const instance::Options& options);
 
 // Selects the newest backup that fits.
 struct Choice {

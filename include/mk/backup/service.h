@@ -20,8 +20,8 @@ struct Server {
   snapshots::SnapshotKeeper& snapshots;
 };
 
-// Runs backups, checks and VolumeOperations, one at a time in the whole cluster. Without a destination it
-// only watches for such an operation.
+// Runs backups, checks and VolumeOperations, one at a time in the whole cluster, and the operations first.
+// Without a destination it only watches for such an operation.
 class Service {
  public:
   virtual ~Service() = default;

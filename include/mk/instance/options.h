@@ -83,9 +83,10 @@ struct Options {
   bool snapshot_compress = false;
   S3Settings s3;
   // backups of the whole site (mk/backup/service.h)
-  std::string backup_destination;  // "": there are none
+  std::vector<std::string> backup_destinations;
   std::string backup_schedule_cron = "0 */12 * * *";
   std::string backup_password_file, backup_ssh_config;
+  int backup_retention_weekly = 8, backup_retention_monthly = 12;
   int backup_retention = 30, backup_pause_seconds = 10, backup_bandwidth = 0;
   // Encryption of objects at rest, from the first start on; later it is switched by `mk secrets-encrypt`.
   bool secrets_encryption = false;

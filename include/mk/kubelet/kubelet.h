@@ -60,7 +60,8 @@ struct KubeletOptions {
   std::function<bool()> offline = [] { return false; };
   std::vector<std::string> saved_pod_ips;  // the addresses of the pods in that list
   // On a server: a repository of its backup destination, by name and without its password. Blocking.
-  std::function<Result<restic::Repository>(const std::string& name)> backup_repository;
+  std::function<Result<restic::Repository>(const std::string& destination, const std::string& name)>
+      backup_repository;
   // Returns when a mirrored volume is mounted at its path, where it stays while `hold` exists.
   std::function<rt::Task<Result<void>>(api::Object volume, std::shared_ptr<void>& hold)> open_mirrored;
   MetricSet* metrics = nullptr;  // shown beside the kubelet's own, and where it counts; outlives the kubelet

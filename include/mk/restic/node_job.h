@@ -59,6 +59,7 @@ struct NodeJob {
   std::string tag = {};
   std::int64_t pause_seconds = 0, kib_per_second = 0;  // a rate of 0 is unlimited
   bool spares_trash = false;                           // A download fails before the trash would give way.
+  std::string destination = {};  // of a direct job; it must be one of that server's settings
 };
 
 struct Progress {

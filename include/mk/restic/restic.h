@@ -76,7 +76,7 @@ Result<int> installed_version();
 
 // Runs the machine's restic on one repository, at low priority. The program ends with the calling process.
 // All methods block. kUnauthorized: the password is wrong. kConflict: another program has locked the
-// repository.
+// repository. kTimeout: restic was stopped or killed.
 class Restic {
  public:
   Restic(Repository repository, std::string cache, std::shared_ptr<Control> control)
@@ -95,10 +95,16 @@ class Restic {
   // replaced.
   Result<void> diff(const std::string& from, const std::string& to,
                     const std::function<void(std::string_view path)>& visit) const;
-  // Deletes the snapshots, and the data that no other snapshot needs.
-  Result<void> forget(const std::vector<std::string>& snapshots) const;
-  // Checks the structure, and reads a part of the data, such as "3/10". kInvalid: it has found damage.
+  // Deletes the data that no snapshot needs. Without `repacks`, it needs almost no room, and frees less.
+  Result<void> prune(bool repacks) const;
+  // Checks the structure, and reads a part of the data, such as "3/10", or none. kInvalid: it has found
+  // damage.
   Result<void> check(const std::string& part) const;
+  // Makes the index agree with the packs that exist.
+  Result<void> rebuild_index() const;
+  // Copies the intact blobs of a pack to a new one, and deletes the pack. It requires restic 0.17, which
+  // leaves its copy in `scratch`.
+  Result<void> salvage(const std::string& pack, const std::string& scratch) const;
 
  private:
   struct Call;

@@ -12,6 +12,7 @@ namespace mk::volumes {
 struct Plan {
   std::vector<Item> items = {};
   std::vector<std::string> notes = {};
+  std::vector<Item> missing = {};  // asked for, but without data; each has its error
 };
 
 // The volume, and the local-path volumes of its node that share a pod with it, also through other volumes.

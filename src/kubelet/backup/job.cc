@@ -21,7 +21,9 @@ rt::Task<Result<restic::Restic>> VolumeJob::open(restic::JobItem item) {
   if (!request.is_direct) {
     repository = relay.repository(item.repository);
   } else if (const auto& own = context.options.backup_repository) {
-    MK_CO_ASSIGN(repository, co_await step([own, name = item.repository] { return own(name); }));
+    MK_CO_ASSIGN(repository, co_await step([own, destination = request.destination, name = item.repository] {
+                   return own(destination, name);
+                 }));
   } else {
     co_return Error(Reason::kInvalid, "this node has no backup destination");
   }

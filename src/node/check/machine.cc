@@ -113,8 +113,8 @@ Findings check_programs(const runtime::NodeRuntimeOptions& options) {
 Findings check_restic(const instance::Options& options) {
   const auto version = restic::installed_version();
   if (version.ok()) return {{Mark::kOk, "restic", rt::find_program("restic"), ""}};
-  if (options.backup_destination.empty() && options.join.empty()) return {};
-  return {{options.backup_destination.empty() ? Mark::kNote : Mark::kMissing, "restic",
+  if (options.backup_destinations.empty() && options.join.empty()) return {};
+  return {{options.backup_destinations.empty() ? Mark::kNote : Mark::kMissing, "restic",
            "0.14 or later is not installed; backups and moves of volumes need it",
            install_command("restic")}};
 }

@@ -7,19 +7,9 @@ import shutil
 
 from lab.backups import BackupCase, newest_restic
 from lab.fixture import long
-from lab.manual import section_blocks, shell
+from lab.manual import shell
+from lab.restic import flip_bit, largest_pack, snapshots_of
 from lab.wait import eventually
-
-
-def flip_bit(path):
-    """A second call undoes it."""
-    data = bytearray(path.read_bytes())
-    data[len(data) // 2] ^= 1
-    path.write_bytes(data)
-
-
-def largest_pack(repository):
-    return max(repository.glob("data/*/*"), key=lambda each: each.stat().st_size)
 
 
 class Damage(BackupCase):
@@ -30,72 +20,78 @@ class Damage(BackupCase):
         [path] = self.destination.glob(f"volumes/default_{claim}_*")
         return path
 
-    def snapshots(self, claim):
-        return {each.name[:8] for each in self.repository(claim).glob("snapshots/*")}
+    def states(self, cluster):
+        return {each["number"]: each["state"] for each in json.loads(shell(cluster, "mk backup list -o json").stdout)["items"]}
 
-    def test_pruning_spares_the_data_of_backups_that_are_unreadable_or_missing(self):
+    def test_a_missing_backup_is_a_finding_and_pruning_spares_its_data(self):
         cluster = self.site(str(self.destination), backup_retention=2)
         self.run_app(cluster, "db")
-        saved = {self.back_up(cluster)["db"]["snapshot"]}
+        file = self.path(cluster, "db") / "day"
+        file.write_text("monday")
+        saved = self.back_up(cluster)["db"]["snapshot"]
         [first] = self.destination.glob("site/snapshots/*")
-        saved.add(self.back_up(cluster)["db"]["snapshot"])
-
-        flip_bit(first)
-        shutil.rmtree(f"{cluster.data}/server/backup/cache")
-        self.assertIn(f"{first.name} could not be read", self.refusal(cluster, "mk backup delete 2"))
-        self.assertEqual(self.numbers(cluster), [2])
-
+        hidden = first.rename(self.destination / "hidden")
         (self.destination / "site/config").unlink()
-        self.assertIn("move the repository away", self.refusal(cluster, "mk backup now"))
-        (self.destination / "site").rename(self.destination / "site.damaged")
-        self.back_up(cluster)
-        self.assertLessEqual(saved, self.snapshots("db"))
-        for _ in range(2):
+        file.write_text("tuesday")
+        for _ in range(3):
             self.back_up(cluster)
-        self.assertEqual(saved & self.snapshots("db"), set())
+        finding = cluster.wait_finding("BackupMissing")
+        self.assertIn(f"backup 1 in {self.destination} is missing", finding["what"])
+        self.assertEqual(self.numbers(cluster), [2, 3, 4])
 
-    def test_damage_fails_new_backups_and_stops_retention_until_it_is_repaired(self):
-        cluster = self.site(str(self.destination), backup_retention=1)
+        hidden.rename(first)
+        shell(cluster, "mk backup restore --claim db --as copy --number 1")
+        self.assertEqual((self.path(cluster, "copy") / "day").read_text(), "monday")
+        first.unlink()
+        shell(cluster, finding["cure"])
+        self.back_up(cluster)
+        self.assertEqual(self.numbers(cluster), [4, 5])
+        self.assertIn(saved, snapshots_of(self.repository("db")))
+        self.assertNotIn("BackupMissing", [each["reason"] for each in cluster.doctor()])
+
+    def test_the_next_backup_repairs_damage_or_leaves_its_repository(self):
+        cluster = self.site(str(self.destination))
         self.run_app(cluster, "db")
         photo = os.urandom(100_000)
         (self.path(cluster, "db") / "photo").write_bytes(photo)
         self.back_up(cluster)
-        pack = largest_pack(self.repository("db"))
-        flip_bit(pack)
+        flip_bit(largest_pack(self.repository("db")))
         self.refusal(cluster, "mk backup check")
-        entries = self.back_up(cluster, 1)
-        self.assertEqual([name for name, each in entries.items() if "error" in each], ["db"])
-        self.assertIn("is damaged", cluster.wait_finding("VolumeBackupFailed")["what"])
-        self.assertIn("is damaged", cluster.wait_finding("BackupPruneFailed")["what"])
-        self.assertEqual(self.numbers(cluster), [1, 2])
-
-        pathlib.Path(cluster.host.folder, "password").write_text(shell(cluster, "mk backup password").stdout)
-        exports = section_blocks("backup.md", "Reading a backup without mk")[0].split("\nrestic")[0]
-        repair = section_blocks("backup.md", "A damaged repository")[0]
-        shell(cluster, f'restic() {{ {newest_restic()} "$@"; }}\n{exports}\n{repair}', DESTINATION=self.destination,
-              NAME=self.repository("db").name, PACK=pack.name)
-        self.assertEqual(self.numbers(cluster), [4])
-        shell(cluster, "mk backup restore --claim db --as copy")
+        self.assertEqual(self.states(cluster), {1: "Damaged"})
+        cluster.stop()
+        shell(cluster.start(), cluster.wait_finding("BackupCheckFailed")["cure"])
+        if self.restic is newest_restic:
+            self.assertEqual(self.states(cluster), {1: "Good", 2: "Good"})
+        else:
+            self.assertEqual(self.states(cluster), {1: "Damaged", 2: "Good"})
+            finding = cluster.wait_finding("BackupCheckFailed")
+            self.assertIn("beyond repair", finding["what"])
+            self.assertIn("mk_backup_failing 1", cluster.api.request("GET", "/metrics").text)
+            shell(cluster, finding["cure"] + "\nmk backup delete 1")
+            retired = min(self.destination.glob("volumes/default_db_*"))
+            self.assertEqual(list(retired.glob("data/*/*")), [])
+        number = min(self.states(cluster))
+        shell(cluster, f"mk backup check; mk backup restore --claim db --as copy --number {number}; mk backup password")
         self.assertEqual((self.path(cluster, "copy") / "photo").read_bytes(), photo)
         eventually(lambda: self.assertEqual(cluster.doctor(), []) or True)
 
-    def test_a_scheduled_check_of_another_part_does_not_forget_damage(self):
-        cluster = self.machine({"backup-destination": str(self.destination)}).with_clock()
+    def test_a_damaged_site_repository_gets_a_successor_that_a_new_machine_finds(self):
+        cluster = self.machine({"backup-destination": str(self.destination), "backup-schedule-cron": ""})
         cluster.agent = False
         self.back_up(cluster.start())
-        pack = largest_pack(self.destination / "site")
-        flip_bit(pack)
+        flip_bit(largest_pack(self.destination / "site"))
         self.refusal(cluster, "mk backup check")
-        self.assertIn("repository site is damaged", self.refusal(cluster, "mk backup now"))
+        cluster.mk_kubectl("create", "configmap", "later")
+        self.back_up(cluster)
+        self.assertEqual(self.states(cluster), {1: "Damaged", 2: "Good"})
+        password = shell(cluster, "mk backup password").stdout
         cluster.stop()
-
-        # restic assigns a pack to a part by its first byte. This state knows of no damage, like that of another server.
-        status = pathlib.Path(cluster.data, "server/backup/status.json")
-        status.write_text(json.dumps({"destination": str(self.destination), "checks": int(pack.name[:2], 16) + 1}))
-        cluster.clock.advance(24 * 3600)
-        cluster.start().clock.advance(150)
-        eventually(lambda: json.loads(status.read_text())["checked"], 60, "the scheduled check")
-        self.assertIn("restic check failed", cluster.wait_finding("BackupCheckFailed")["what"])
+        shutil.rmtree(self.destination / "site")
+        new = self.machine({})
+        new.agent = False
+        pathlib.Path(new.host.folder, "password").write_text(password)
+        shell(new, f"mk backup restore --site --backup-destination {self.destination} --backup-password-file password")
+        new.start().mk_kubectl("get", "configmap", "later")
 
     def test_the_claims_of_a_namespace_are_replaced_together_or_not_at_all(self):
         cluster, claims = self.site(str(self.destination)), ["data", "wal"]

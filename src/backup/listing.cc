@@ -1,0 +1,134 @@
+#include "listing.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <boost/json/array.hpp>
+#include <boost/json/object.hpp>
+
+#include "ledger.h"
+#include "mk/base/temp_dir.h"
+#include "password.h"
+#include "spare_files.h"
+
+namespace mk::backup {
+namespace {
+
+api::JsonObject describe_backup(const Located& each) {
+  const Listed& backup = each.backup;
+  return {{"number", backup.number},     {"time", backup.time},
+          {"server", backup.server},     {"volumes", backup.volumes},
+          {"bytes", backup.bytes},       {"problems", backup.problems},
+          {"snapshot", backup.snapshot}, {"destination", each.catalog.destination().text()}};
+}
+
+// A record counts wherever its disk is now.
+std::string known_damage(const Located& each, const std::vector<DestinationRecord>& records) {
+  for (const DestinationRecord& record : records) {
+    if (record.damage.empty() ||
+        std::ranges::count(record.backups, each.backup.snapshot, &KnownBackup::snapshot) == 0)
+      continue;
+    if (const Damage* own = record.damage_of(each.backup.repository)) return describe_damage(*own);
+    const auto manifest = each.catalog.load(each.backup);
+    if (!manifest.ok()) return manifest.error().message();
+    for (const Entry& entry : manifest->entries)
+      if (const Damage* found = entry.snapshot.empty() ? nullptr : record.damage_of(entry.repository))
+        return entry.subject() + ": " + describe_damage(*found);
+  }
+  return "";
+}
+
+api::Json describe_all(const AllBackups& all, const std::vector<DestinationRecord>* records) {
+  api::JsonArray items;
+  for (auto each = all.backups.rbegin(); each != all.backups.rend(); ++each) {
+    api::JsonObject item = describe_backup(*each);
+    if (records != nullptr) {
+      const std::string damage = known_damage(*each, *records);
+      item["state"] = !damage.empty() ? "Damaged" : each->backup.problems > 0 ? "Incomplete" : "Good";
+      if (!damage.empty()) item.insert({{"damage", damage}});
+      if (!damage.empty()) item["problems"] = each->backup.problems + 1;
+    }
+    items.push_back(std::move(item));
+  }
+  return api::JsonObject{{"items", std::move(items)}, {"notes", api::texts(all.notes)}};
+}
+
+}  // namespace
+
+Result<AllBackups> find_backups(const instance::Options& options, const std::string& scratch,
+                                const std::string& cache, const std::shared_ptr<restic::Control>& control) {
+  MK_TRY(check_backups_on(options));
+  AllBackups out;
+  std::vector<Error> errors;
+  for (const std::string& address : options.backup_destinations) {
+    const auto catalog = open_with_password(options, address, scratch, cache, control);
+    auto listing = catalog.ok() ? catalog->survey() : catalog.error();
+    if (listing.ok() && listing->repositories.empty())
+      if (const auto mounted = catalog->destination().check_mounted(); !mounted.ok())
+        listing = mounted.error();
+    if (!listing.ok()) {
+      errors.push_back(listing.error());
+      out.notes.push_back(address + " could not be read: " + listing.error().message());
+      continue;
+    }
+    for (const Listed& each : listing->backups) out.backups.push_back({*catalog, each});
+    for (const Listed& each : listing->unreadable)
+      out.notes.push_back(
+          fmt::format("the backup with the snapshot {} in {} could not be read", each.snapshot, address));
+  }
+  if (errors.size() == options.backup_destinations.size()) return errors.front();
+  std::ranges::stable_sort(out.backups, std::greater(),
+                           [](const Located& each) { return each.backup.order(); });
+  return out;
+}
+
+rt::Task<Result<AllBackups>> find_backups(const Run& run) {
+  run.show("the list of backups");
+  MK_CO_TRY(co_await fetch_shared_password(run));
+  co_return co_await run.blocking([options = run.server.options, control = run.control.get()] {
+    const std::string root = options.paths().backup();
+    return find_backups(options, root + "/transit", root + "/cache", control);
+  });
+}
+
+rt::Task<Result<Catalog>> open_catalog_with(const Run& run, Entry entry) {
+  MK_CO_TRY(check_backups_on(run.server.options));
+  Error failure(Reason::kNotFound,
+                fmt::format("no destination has the snapshot {} of repository {}; is its disk mounted?",
+                            entry.snapshot, entry.repository));
+  for (const std::string& address : run.server.options.backup_destinations) {
+    auto catalog = co_await run.open_catalog(address);
+    Result<bool> has_it = catalog.ok() ? Result<bool>(false) : catalog.error();
+    if (catalog.ok())
+      has_it = co_await run.blocking([catalog = *catalog, entry]() -> Result<bool> {
+        MK_ASSIGN(const auto files, catalog.snapshot_files(entry.repository));
+        // The destination may be read-only, and restic reports what is then still wrong.
+        if (files.contains(entry.snapshot)) (void)restore_spare_files(catalog.store(), entry.repository);
+        return files.contains(entry.snapshot);
+      });
+    if (has_it.value_or(false)) co_return catalog;
+    if (!has_it.ok()) failure = has_it.error();
+  }
+  co_return failure;
+}
+
+Result<api::Json> list_backups(const instance::Options& options) {
+  const TempDir scratch;
+  MK_TRY(scratch.created());
+  MK_ASSIGN(const AllBackups all,
+            find_backups(options, scratch.path(), "", std::make_shared<restic::Control>()));
+  return describe_all(all, nullptr);
+}
+
+rt::Task<Result<api::Json>> describe_backups(const Run& run) {
+  MK_CO_ASSIGN(AllBackups all, co_await find_backups(run));
+  MK_CO_ASSIGN(const auto records, co_await read_records(run, false));
+  MK_CO_ASSIGN(const auto own, co_await read_records(run, true));
+  for (const DestinationRecord& record : own)
+    if (record.has_lost_backups()) all.notes.push_back(describe_lost(record));
+  api::Json out = co_await run.blocking([all, records] { return describe_all(all, &records); });
+  api::set(out, "destinations", api::texts(run.server.options.backup_destinations));
+  co_return out;
+}
+
+}  // namespace mk::backup

@@ -1,0 +1,30 @@
+#pragma once
+
+#include "run.h"
+
+// The backups of all destinations. Their numbers are unique, so a number also selects a destination.
+namespace mk::backup {
+
+struct Located {
+  Catalog catalog;
+  Listed backup;
+};
+
+struct AllBackups {
+  std::vector<Located> backups = {};    // the newest first
+  std::vector<std::string> notes = {};  // about the destinations and backups that could not be read
+};
+
+// It fails only if no destination can be read. It needs no turn.
+rt::Task<Result<AllBackups>> find_backups(const Run& run);
+// The same for a machine whose server is stopped. Blocking.
+Result<AllBackups> find_backups(const instance::Options& options, const std::string& scratch,
+                                const std::string& cache, const std::shared_ptr<restic::Control>& control);
+
+// The destination that has the entry's snapshot.
+rt::Task<Result<Catalog>> open_catalog_with(const Run& run, Entry entry);
+
+// As list_backups(), with each backup's `state`, and the `missing` ones in words.
+rt::Task<Result<api::Json>> describe_backups(const Run& run);
+
+}  // namespace mk::backup

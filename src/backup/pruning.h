@@ -1,0 +1,30 @@
+#pragma once
+
+#include "ledger.h"
+
+// Deletes backups and their data. The record names each snapshot before its backup goes, so an interruption
+// leaves neither a backup without data nor data that nobody knows.
+namespace mk::backup {
+
+struct Pruning {
+  std::int64_t number = 0;  // a backup to delete, whoever made it; 0 applies the retention
+  // The destination is short of room, so uploads that a later run could continue go too.
+  bool is_full = false;
+  bool drops_one = false;          // The oldest backup that is only kept for its age goes.
+  std::vector<Entry> in_use = {};  // by the running backup
+};
+
+// While a backup is missing or unreadable, retention deletes no backup, and no snapshot of a volume is
+// deleted, because that backup may name it.
+rt::Task<Result<void>> prune(const Run& run, Ledger& ledger, Pruning pruning);
+
+// Prunes, and then deletes weekly and monthly backups while the destination is full.
+rt::Task<Result<void>> make_room(const Run& run, Ledger& ledger, Pruning pruning);
+
+// An error may come from a node, so the server confirms that the destination is full. Blocking.
+bool has_filled(const Catalog& catalog, const std::string& error);
+bool mentions_room(const std::string& error);
+// restic must write before it can delete, so a file holds some room for it. Blocking.
+Result<void> keep_reserve(const Catalog& catalog);
+
+}  // namespace mk::backup

@@ -1,0 +1,88 @@
+#include "retention.h"
+
+#include <algorithm>
+#include <map>
+
+#include "mk/instance/settings.h"
+#include "mk/rt/clock.h"
+
+namespace mk::backup {
+namespace {
+
+constexpr std::int64_t kDaySeconds = std::int64_t{24} * 3600, kDeletedClaimSeconds = 30 * kDaySeconds;
+// A clock that jumps ages a deleted claim by no more than this.
+constexpr std::int64_t kAgingMax = 7 * kDaySeconds;
+constexpr std::size_t kDeletedClaimsMax = 1000;  // of a namespace
+
+std::int64_t made_at(const Manifest& backup) {
+  return rt::unix_seconds(rt::parse_time(backup.time).value_or(rt::WallTime()));
+}
+
+// Periods without a backup do not count, so an outage or a jump of the clock expires nothing early.
+bool is_last_of_period(std::set<std::string>& seen, const std::string& period, std::size_t limit) {
+  return seen.size() < limit && seen.insert(period).second;
+}
+
+}  // namespace
+
+Retention retention_of(const instance::Options& options) {
+  const auto by_age = [&options](const char* name, int count) {
+    return static_cast<std::size_t>(
+        instance::is_given(options, name) || !instance::is_given(options, "backup-retention") ? count : 0);
+  };
+  return {static_cast<std::size_t>(options.backup_retention),
+          by_age("backup-retention-weekly", options.backup_retention_weekly),
+          by_age("backup-retention-monthly", options.backup_retention_monthly)};
+}
+
+Expiry apply_retention(const std::vector<Manifest>& all, const Retention& retention) {
+  Expiry out;
+  if (retention.newest == 0 || all.empty()) return out;
+  std::set<std::string> wanted;  // the volumes whose newest good copy is still to be found
+  for (const Entry* entry : all.back().copies()) wanted.insert(first_generation(entry->repository));
+  std::set<std::string> weeks, months;
+  std::size_t own = 0;
+  for (std::size_t i = all.size(); i-- > 0;) {
+    bool is_needed = false;
+    for (const Entry* entry : all[i].copies()) {
+      const std::string volume = first_generation(entry->repository);
+      if (!entry->inconsistency.empty() || !wanted.contains(volume)) continue;
+      is_needed = true;
+      if (!retention.damaged.contains(entry->repository)) wanted.erase(volume);
+    }
+    if (!retention.own_clusters.contains(all[i].cluster)) continue;
+    // 1 January 1970 was a Thursday, and weeks begin on Monday.
+    const std::string week = std::to_string((made_at(all[i]) / kDaySeconds + 3) / 7);
+    const bool is_weekly = is_last_of_period(weeks, week, retention.weekly);
+    const bool is_monthly = is_last_of_period(months, all[i].time.substr(0, 7), retention.monthly);
+    if (++own > retention.newest && !is_needed)
+      (is_weekly || is_monthly ? out.kept_by_age : out.expired).push_back(i);
+  }
+  std::ranges::reverse(out.expired);
+  std::ranges::reverse(out.kept_by_age);
+  return out;
+}
+
+void keep_deleted_claims(Manifest& next, const Manifest& previous) {
+  std::set<std::string> present(next.excluded.begin(), next.excluded.end()), unclaimed;
+  for (const Entry& entry : next.entries)
+    (entry.claim_object.is_null() ? unclaimed : present).insert(entry.uid);
+  std::map<std::string, std::size_t> counts;
+  const auto keep = [&](Entry entry) {
+    if (entry.volume.empty() || entry.snapshot.empty() || present.contains(entry.uid)) return;
+    if (entry.claim_object.is_null() && unclaimed.contains(entry.uid)) return;
+    if (entry.deleted_seconds >= kDeletedClaimSeconds || ++counts[entry.ns] > kDeletedClaimsMax) return;
+    entry.error.clear();
+    present.insert(entry.uid);
+    next.deleted.push_back(std::move(entry));
+  };
+  for (const Entry& entry : previous.entries) keep(entry);
+  // Each backup counts at least a second, so that claims of different backups have different ages.
+  const std::int64_t passed = std::clamp<std::int64_t>(made_at(next) - made_at(previous), 1, kAgingMax);
+  for (Entry entry : previous.deleted) {
+    entry.deleted_seconds = std::min(entry.deleted_seconds, kDeletedClaimSeconds) + passed;
+    keep(std::move(entry));
+  }
+}
+
+}  // namespace mk::backup

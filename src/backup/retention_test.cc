@@ -1,0 +1,99 @@
+#include "retention.h"
+
+#include <boost/json/object.hpp>
+#include <catch2/catch.hpp>
+
+#include "mk/rt/clock.h"
+
+using namespace mk;
+using namespace mk::backup;
+
+namespace {
+
+using Indexes = std::vector<std::size_t>;
+
+std::string after_hours(std::int64_t hours) {
+  return rt::format_time(rt::parse_time("2027-01-04T00:00:00Z").value_or(rt::WallTime()) +
+                         std::chrono::hours(hours));
+}
+
+Manifest backup_of(const std::string& cluster, const std::string& inconsistency = "",
+                   const std::string& repository = "volumes/a") {
+  return {.time = after_hours(0),
+          .cluster = cluster,
+          .entries = {{.volume = "pv",
+                       .uid = "a",
+                       .repository = repository,
+                       .snapshot = "0123abcd",
+                       .inconsistency = inconsistency,
+                       .claim_object = api::JsonObject{{"kind", "claim"}}}}};
+}
+
+}  // namespace
+
+TEST_CASE("retention spares other clusters' backups and the last consistent one") {
+  const std::vector<Manifest> all{backup_of("other"), backup_of("former"), backup_of("own"),
+                                  backup_of("own", "torn"), backup_of("own", "torn")};
+  CHECK(apply_retention(all, {1, 0, 0, {"own", "former"}}).expired == Indexes{1, 3});
+  CHECK(apply_retention(all, {3, 0, 0, {"own", "former"}}).expired == Indexes{1});
+  CHECK(apply_retention(all, {3, 0, 0, {"own"}}).expired.empty());
+  CHECK(apply_retention(all, {0, 0, 0, {"own", "former"}}).expired.empty());
+}
+
+TEST_CASE("copies in a damaged repository stay until the volume has one elsewhere") {
+  std::vector<Manifest> all{backup_of("own"), backup_of("own")};
+  const Retention retention{1, 0, 0, {"own"}, {"volumes/a"}};
+  CHECK(apply_retention(all, retention).expired.empty());
+  all.push_back(backup_of("own", "", "volumes/a.2"));
+  CHECK(apply_retention(all, retention).expired == Indexes{0, 1});
+}
+
+TEST_CASE("two years of backups leave the newest, 8 weeks and 12 months, whatever the clock does") {
+  const std::int64_t jump = GENERATE(0, 24 * 3650, -24 * 3650);
+  instance::Options options;
+  Retention retention = retention_of(options);
+  retention.own_clusters = {"own"};
+  std::vector<Manifest> all;
+  for (std::int64_t run = 0; run < 1460; ++run) {
+    all.emplace_back(backup_of("own")).time = after_hours(12 * run + (run == 1450 ? jump : 0));
+    const Indexes expired = apply_retention(all, retention).expired;
+    for (auto i = expired.rbegin(); i != expired.rend(); ++i)
+      all.erase(all.begin() + static_cast<std::ptrdiff_t>(*i));
+  }
+  CHECK(all.back().time == "2029-01-02T12:00:00Z");
+  CHECK(all.front().time == (jump == 0 ? "2028-02-29T12:00:00Z" : "2028-03-31T12:00:00Z"));
+  CHECK(apply_retention(all, retention).kept_by_age.size() == all.size() - 30);
+  CHECK(all.size() == (jump == 0 ? 45 : 43));
+}
+
+TEST_CASE("an explicit retention keeps nothing by age unless that is set too") {
+  instance::Options options;
+  options.given = {"backup-retention", "backup-retention-monthly"};
+  CHECK(retention_of(options).weekly == 0);
+  CHECK(retention_of(options).monthly == 12);
+}
+
+TEST_CASE("the last copy of a deleted claim stays for 30 days, and a jump of the clock counts as one week") {
+  const auto runs_kept = [](std::int64_t hours_apart) {
+    Manifest previous = backup_of("own");
+    for (int run = 1;; ++run) {
+      Manifest next{.time = after_hours(run * hours_apart)};
+      keep_deleted_claims(next, previous);
+      if (next.deleted.empty()) return run - 1;
+      previous = *Manifest::from_json(next.to_json());
+    }
+  };
+  CHECK(runs_kept(12) == 60);
+  CHECK(runs_kept(std::int64_t{24} * 365) == 5);
+  Manifest opted_out{.excluded = {"a"}}, same = backup_of("own");
+  keep_deleted_claims(opted_out, backup_of("own"));
+  keep_deleted_claims(same, backup_of("own"));
+  CHECK(opted_out.deleted.size() + same.deleted.size() == 0);
+}
+
+TEST_CASE("a repository's generations follow each other") {
+  CHECK(next_generation("site") == "site.2");
+  CHECK(next_generation("site.9") == "site.10");
+  CHECK(first_generation("images/pi.1_uid.3") == "images/pi.1_uid");
+  CHECK(next_generation("images/pi.1_uid") == "images/pi.1_uid.2");
+}
