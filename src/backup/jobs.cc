@@ -11,6 +11,7 @@
 #include "mk/api/volume_matching.h"
 #include "mk/base/log.h"
 #include "mk/snapshots/places.h"
+#include "namespace_restore.h"
 #include "operation_steps.h"
 #include "planning.h"
 #include "restore.h"
@@ -236,10 +237,11 @@ bool is_job_verb(std::string_view verb) {
 }
 
 bool is_volume_verb(std::string_view verb) {
-  return verb == "restore" || verb == "move" || verb == "undelete";
+  return verb == "restore" || verb == "move" || verb == "undelete" || verb == kRestoreObjectsVerb;
 }
 
 rt::Task<Result<api::Json>> run_requested_job(const Run& run, Status& status, Request& request) {
+  if (request.verb == kRestoreObjectsVerb) co_return co_await restore_namespace(run, status, request);
   if (is_volume_verb(request.verb)) co_return co_await operate_on_volumes(run, status, request);
   MK_CO_TRY(begin_request(request));
   if (request.verb == "now") co_return co_await back_up(run, status, false);

@@ -4,6 +4,7 @@
 #include <boost/json/object.hpp>
 #include <deque>
 
+#include "browser.h"
 #include "jobs.h"
 #include "mk/api/resource.h"
 #include "mk/api/volume_backup.h"
@@ -47,12 +48,14 @@ class BackupService : public Service {
 
   rt::Task<> stop() override {
     is_stopped_ = true;
+    browser_.close_all();
     return tasks_.stop();
   }
 
   std::string metrics() const override { return status_.metrics(); }
 
   rt::Task<Result<api::Json>> operate(apiserver::OperationCall call) override {
+    if (Browser::answers(call)) co_return co_await browser_.operate(std::move(call), tasks_);
     if (call.method == "POST" && is_job_verb(call.rest))
       co_return add_job({std::move(call.rest), std::move(call.body)});
     // A server of an earlier release would ignore a field that asks for a dry run, but it refuses this verb.
@@ -249,6 +252,7 @@ class BackupService : public Service {
   const Server server_;
   Status status_;
   Activity activity_;
+  Browser browser_{server_};
   const api::Seconds started_ = now();
   rt::MonoTime backup_at_ = clock().mono() + kAfterStart, pending_at_ = clock().mono();
   rt::Duration retry_ = kFirstRetry, attempt_delay_ = kPendingPoll;

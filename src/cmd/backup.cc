@@ -11,7 +11,9 @@
 #include <cstring>
 
 #include "admin.h"
+#include "backup_browse.h"
 #include "backup_job.h"
+#include "backup_objects.h"
 #include "json_output.h"
 #include "mk/api/cron.h"
 #include "mk/base/strings.h"
@@ -32,6 +34,7 @@ struct RestoreFlags {
   bool site = false, start = false, in_place = false, is_dry_run = false, skips_checks = false;
   std::string node, claim, ns, as, to_ns, at;
   int number = 0;
+  bool with_objects = false;
 
   void declare(FlagSet& flags) {
     flags.boolean("site", site, "restore the whole site");
@@ -40,17 +43,18 @@ struct RestoreFlags {
     flags.text("claim", claim, "restore this claim");
     flags.text("namespace", ns, "restore the claims of this namespace");
     flags.boolean("in-place", in_place, "stop the pods of a claim that exists, and replace its data");
+    flags.boolean("with-objects", with_objects, "also restore the objects that the namespace lacks");
     flags.boolean("dry-run", is_dry_run, kDryRunHelp);
     flags.boolean("skip-checks", skips_checks, kSkipChecksHelp);
     flags.text("as", as, "restore the claim under this name");
     flags.text("to-namespace", to_ns, "restore the claims into this namespace");
     flags.text("at", at,
-               "restore the newest backup up to this local time, such as 2027-03-01 or \"2027-03-01 14:00\"");
-    flags.number("number", number, "restore this backup of `mk backup list`");
+               "use the newest backup up to this local time, such as 2027-03-01 or \"2027-03-01 14:00\"");
+    flags.number("number", number, "use this backup of `mk backup list`");
   }
 
   bool is_empty() const {
-    return !site && !start && !in_place && !is_dry_run && !skips_checks && number == 0 &&
+    return !site && !start && !in_place && !is_dry_run && !skips_checks && !with_objects && number == 0 &&
            (node + claim + ns + as + to_ns + at).empty();
   }
 
@@ -58,6 +62,8 @@ struct RestoreFlags {
     const auto count = [](std::initializer_list<bool> given) { return std::ranges::count(given, true); };
     if (count({site, !node.empty(), !claim.empty(), !ns.empty()}) != 1)
       return Error(Reason::kInvalid, "give one of --site, --node, --claim and --namespace");
+    if (with_objects && (ns.empty() || in_place))
+      return Error(Reason::kInvalid, "--with-objects needs --namespace, and excludes --in-place");
     if (start && !site) return Error(Reason::kInvalid, "--start needs --site");
     if (site && (is_dry_run || skips_checks))
       return Error(Reason::kInvalid, "--site has no --dry-run and no --skip-checks");
@@ -173,18 +179,19 @@ int restore_backup(const AdminFlags& flags, const RestoreFlags& what, const std:
   if (what.start) return restore_site_and_start(flags.options(), {what.number, until});
   if (what.site) return restore_site_here(flags.options(), {what.number, until});
   const api::Key claim = what.claim.empty() ? api::Key(what.ns, "") : claim_key(what.claim);
-  return run_volume_operation(flags.kubeconfig(),
-                              {.type = mk::volumes::OperationType::kRestore,
-                               .ns = claim.ns,
-                               .claim = claim.name,
-                               .node = what.node,
-                               .to_ns = what.to_ns,
-                               .to_claim = what.as,
-                               .in_place = what.in_place,
-                               .number = what.number,
-                               .until = until,
-                               .skips_checks = what.skips_checks},
-                              what.is_dry_run, is_json);
+  return (what.with_objects ? restore_with_objects : run_volume_operation)(
+      flags.kubeconfig(),
+      {.type = mk::volumes::OperationType::kRestore,
+       .ns = claim.ns,
+       .claim = claim.name,
+       .node = what.node,
+       .to_ns = what.to_ns,
+       .to_claim = what.as,
+       .in_place = what.in_place,
+       .number = what.number,
+       .until = until,
+       .skips_checks = what.skips_checks},
+      what.is_dry_run, is_json);
 }
 
 int run_quiet_job(const AdminFlags& flags, const std::string& verb, const api::JsonObject& request,
@@ -221,6 +228,12 @@ int backups(std::vector<std::string> arguments) {
     if (!valid.ok()) return refuse_usage("backup", valid.error().message());
     if (what.site && call.is_json) return refuse_usage("backup", "--site has no JSON output");
     return restore_backup(flags, what, *until, call.is_json);
+  }
+  if (verb == "history" || verb == "ls" || verb == "get") {
+    const auto until = parse_until(std::exchange(what.at, ""));
+    if (!until.ok()) return refuse_usage("backup", until.error().message());
+    const backup::Choice choice{std::exchange(what.number, 0), *until};
+    if (what.is_empty()) return browse_backup(flags.kubeconfig(), call, choice);
   }
   if (!what.is_empty()) return refuse_usage("backup", "only `mk backup restore` selects what to restore");
   if (verb == "now") return back_up_now(flags, call.is_json);

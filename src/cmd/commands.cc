@@ -105,8 +105,13 @@ const std::vector<Command> kCommands{
       {"restore --site [--start]", "restores everything on this machine; mk must be stopped"},
       {"restore --node NODE", "restores the volumes and images that a node has lost", kTextOrJson},
       {"restore --claim NS/NAME", "restores one claim", kTextOrJson},
-      {"restore --namespace NS", "restores the claims of a namespace", kTextOrJson}},
-     {"at", "number", "start", "in-place", "as", "to-namespace", "dry-run", "skip-checks",
+      {"restore --namespace NS", "restores the claims of a namespace", kTextOrJson},
+      {"restore --namespace NS --with-objects", "also restores its other objects", kTextOrJson},
+      {"history NS/CLAIM", "lists the copies of a claim", kTextOrJson},
+      {"ls NS/CLAIM [PATH]", "lists a directory in a claim's copy", kTextOrJson},
+      {"get NS/CLAIM PATH [TARGET]", "downloads a file or a directory; the TARGET - is the standard output",
+       kTextOrJson}},
+     {"at", "number", "start", "in-place", "as", "to-namespace", "with-objects", "dry-run", "skip-checks",
       "backup-destination", "backup-password-file", "kubeconfig", "data-dir", "config"},
      "Run it on a server that has --backup-destination. A restore takes the newest consistent backup, unless "
      "--at or "

@@ -54,7 +54,9 @@ Invocation match_form(std::string_view name, std::vector<std::string> words, boo
   if (!subcommands.empty() && !call.operands.empty()) {
     call.subcommand = call.operands.front();
     call.operands.erase(call.operands.begin());
-    if (call.subcommand == "ls" && std::ranges::count(subcommands, "list") > 0) call.subcommand = "list";
+    const bool has_own_ls = std::ranges::count(subcommands, "ls") > 0 && !call.operands.empty();
+    if (call.subcommand == "ls" && !has_own_ls && std::ranges::count(subcommands, "list") > 0)
+      call.subcommand = "list";
   }
   if (const std::string mistake = find_mistake(command, call); !mistake.empty())
     call.exit_code = refuse_usage(name, mistake);

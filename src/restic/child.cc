@@ -102,6 +102,7 @@ std::string follow(pid_t pid, const Child& child, const Control& control, std::a
     drain(polled[0], pipes[0], line);
     drain(polled[1], pipes[1], errors);
     if (errors.size() > kErrorsMax) errors.erase(kErrorsMax / 2, errors.size() - kErrorsMax);
+    if (child.read_bytes) child.read_bytes(std::exchange(line, {}));
     std::size_t start = 0;
     for (auto end = line.find('\n', before); end != std::string::npos; end = line.find('\n', start = end + 1))
       child.read_line(std::string_view(line).substr(start, end - start));

@@ -6,6 +6,7 @@
 
 #include "child.h"
 #include "mk/api/json.h"
+#include "mk/api/record.h"
 #include "mk/base/strings.h"
 #include "mk/base/utf8.h"
 #include "mk/rt/process.h"
@@ -71,6 +72,7 @@ struct Restic::Call {
   Confined confined = {};
   std::string* unread = nullptr;  // a backup that lacks files succeeds, and says why here
   std::function<std::string()> why_stop = nullptr;
+  std::function<void(std::string_view)> read_bytes = nullptr;
 };
 
 std::string Snapshot::tag(std::string_view name) const {
@@ -108,8 +110,9 @@ Result<std::string> Restic::run(const Call& call) const {
     }
   };
   const auto start = [&](const std::vector<std::string>& arguments) {
-    Child child{{program},    environment_of(repository_), call.directory, call.confined, read_line,
-                call.why_stop};
+    Child child{
+        {program},      environment_of(repository_), call.directory, call.confined, read_line, call.why_stop,
+        call.read_bytes};
     child.argv.insert(child.argv.end(), repository_.flags.begin(), repository_.flags.end());
     if (cache_.empty())
       child.argv.emplace_back("--no-cache");
@@ -189,6 +192,24 @@ Result<std::vector<Snapshot>> Restic::snapshots() const {
 
 Result<std::string> Restic::read(const std::string& snapshot, const std::string& path) const {
   return run({{"dump", "--no-lock", "--quiet", snapshot, path}});
+}
+
+Result<void> Restic::list(const std::string& snapshot, const std::string& path, bool is_recursive,
+                          const std::function<void(const Node&)>& visit) const {
+  const auto read_message = [&visit](const api::Json& message) {
+    const auto node = api::record::decode<Node>(message);
+    if (node.ok() && !node->type.empty()) visit(*node);
+  };
+  MK_TRY(run({{"ls", "--no-lock", "--json", fmt::format("--recursive={}", is_recursive), snapshot, path},
+              read_message}));
+  return ok();
+}
+
+Result<void> Restic::dump(const std::string& snapshot, const std::string& path,
+                          std::function<void(std::string_view)> write) const {
+  MK_TRY(
+      run({.arguments = {"dump", "--no-lock", "--quiet", snapshot, path}, .read_bytes = std::move(write)}));
+  return ok();
 }
 
 Result<void> Restic::diff(const std::string& from, const std::string& to,

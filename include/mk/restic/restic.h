@@ -69,6 +69,22 @@ struct Snapshot {
   std::string tag(std::string_view name) const;  // the value of "name=value"
 };
 
+// A file of any type in a snapshot. Invalid UTF-8 in its path is replaced.
+struct Node {
+  std::string path = {}, type = {}, time = {};  // The types include "file", "dir" and "symlink".
+  std::int64_t size = 0, mode = 0, user = 0, group = 0;
+
+  static void fields(auto&& field) {
+    field("path", &Node::path);
+    field("type", &Node::type);
+    field("mtime", &Node::time);
+    field("size", &Node::size);
+    field("mode", &Node::mode);
+    field("uid", &Node::user);
+    field("gid", &Node::group);
+  }
+};
+
 bool is_snapshot_id(std::string_view text);
 
 // The minor number of the installed release, such as 14 for 0.14.0. The error says what to install. Blocking.
@@ -91,6 +107,13 @@ class Restic {
   // restic leaves out the snapshots that it cannot read, and still succeeds.
   Result<std::vector<Snapshot>> snapshots() const;
   Result<std::string> read(const std::string& snapshot, const std::string& path) const;
+  // Visits `path` and what it contains. A path that does not exist is no error.
+  Result<void> list(const std::string& snapshot, const std::string& path, bool is_recursive,
+                    const std::function<void(const Node&)>& visit) const;
+  // Passes on a file, or a directory as a tar archive. restic ends the archive early and still succeeds if it
+  // cannot read a subdirectory.
+  Result<void> dump(const std::string& snapshot, const std::string& path,
+                    std::function<void(std::string_view bytes)> write) const;
   // Visits the paths that `to` has added, or whose content or type differs. Invalid UTF-8 in them is
   // replaced.
   Result<void> diff(const std::string& from, const std::string& to,

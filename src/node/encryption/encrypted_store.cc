@@ -2,30 +2,17 @@
 
 #include <algorithm>
 
-#include "mk/pki/seal.h"
-
 namespace mk::node {
 namespace {
 
+using instance::is_sealed;
+using instance::key_of;
+using instance::kRingKey;
 using store::Change;
 using store::Operation;
 using store::Revision;
 
-constexpr const char* kRingKey = "mk-encryption//keys";
-// No object begins so: its first four bytes are a length (apiserver's cached_object.cc) below this number.
-constexpr std::string_view kMagic("\0mke\1", 5);
-constexpr std::size_t kHead = kMagic.size() + 4;
 constexpr std::size_t kRewritePage = 200;
-
-bool is_sealed(std::string_view value) {
-  return value.starts_with(kMagic) && value.size() > kHead;
-}
-
-std::uint32_t key_of(std::string_view value) {
-  std::uint32_t id = 0;
-  for (std::size_t i = kHead; i-- > kMagic.size();) id = id << 8 | static_cast<unsigned char>(value[i]);
-  return id;
-}
 
 }  // namespace
 
@@ -44,7 +31,7 @@ rt::Task<Result<void>> EncryptedStore::load() {
 // The feed may have been faster than load().
 Result<void> EncryptedStore::take_ring(const SharedBytes& value, Revision revision) {
   if (revision < ring_revision_) return ok();
-  MK_ASSIGN(ring_, decode_ring(value.view(), root_key_));
+  MK_ASSIGN(ring_, instance::decode_ring(value.view(), root_key_));
   ring_revision_ = revision;
   if (ring_changed_) ring_changed_();
   return ok();
@@ -52,30 +39,10 @@ Result<void> EncryptedStore::take_ring(const SharedBytes& value, Revision revisi
 
 rt::Task<Result<void>> EncryptedStore::change_ring(KeyRing ring) {
   std::vector<Operation> operations;
-  operations.emplace_back(Operation::Kind::kPut, kRingKey, SharedBytes(encode_ring(ring, root_key_)),
-                          ring_revision_);
+  operations.emplace_back(Operation::Kind::kPut, kRingKey,
+                          SharedBytes(instance::encode_ring(ring, root_key_)), ring_revision_);
   MK_CO_TRY(co_await inner_.commit(std::move(operations), store::Durability::kDurable));
   co_return ok();
-}
-
-SharedBytes EncryptedStore::seal(const std::string& key, const SharedBytes& value) const {
-  const KeyRing::Key& with = ring_.keys.front();
-  std::string out(kMagic);
-  for (int i = 0; i < 4; ++i) out.push_back(static_cast<char>(with.id >> (8 * i)));
-  out += pki::seal(with.secret, value.view(), key);
-  return SharedBytes(std::move(out));
-}
-
-Result<SharedBytes> EncryptedStore::open(const std::string& key, const SharedBytes& value) const {
-  if (!is_sealed(value.view())) return value;
-  const auto* with = ring_.find(key_of(value.view()));
-  if (with == nullptr)
-    return Error(Reason::kInternalError, key + " is encrypted with key " +
-                                             std::to_string(key_of(value.view())) +
-                                             ", which is no longer known; restore a snapshot");
-  auto plain = pki::unseal(with->secret, value.view().substr(kHead), key);
-  if (!plain.ok()) return std::move(plain).error().wrap("cannot decrypt " + key);
-  return SharedBytes(std::move(plain).value());
 }
 
 void EncryptedStore::fed(const std::vector<Change>& changes) {
@@ -93,7 +60,7 @@ void EncryptedStore::fed(const std::vector<Change>& changes) {
       if (auto taken = take_ring(change.value, change.revision); !taken.ok()) return failed_(taken.error());
       continue;
     }
-    auto value = open(change.key, change.value);
+    auto value = ring_.open(change.key, change.value);
     if (!value.ok()) return failed_(value.error());
     plain.push_back(change);
     plain.back().value = std::move(value).value();
@@ -111,7 +78,7 @@ rt::Task<Result<Revision>> EncryptedStore::commit(std::vector<Operation> operati
                                                   store::Durability durability) {
   for (auto& operation : operations) {
     if (operation.kind == Operation::Kind::kPut && ring_.covers(operation.key))
-      operation.value = seal(operation.key, operation.value);
+      operation.value = ring_.seal(operation.key, operation.value);
   }
   return inner_.commit(std::move(operations), durability);
 }
@@ -121,7 +88,7 @@ rt::Task<Result<store::Range>> EncryptedStore::range(std::string prefix, std::st
   MK_CO_ASSIGN(store::Range out, co_await inner_.range(std::move(prefix), std::move(after), limit, at));
   std::erase_if(out.entries, [](const store::Entry& entry) { return entry.key == kRingKey; });
   for (auto& entry : out.entries) {
-    MK_CO_ASSIGN(entry.value, open(entry.key, entry.value));
+    MK_CO_ASSIGN(entry.value, ring_.open(entry.key, entry.value));
   }
   co_return out;
 }
@@ -144,7 +111,7 @@ rt::Task<Result<std::vector<Change>>> EncryptedStore::opened(Read read, Revision
     std::erase_if(out, [](const Change& change) { return change.key == kRingKey; });
     for (auto& change : out) {
       if (!is_sealed(change.value.view())) continue;
-      MK_CO_ASSIGN(change.value, open(change.key, change.value));
+      MK_CO_ASSIGN(change.value, ring_.open(change.key, change.value));
     }
     if (!out.empty()) co_return out;
   }
@@ -161,7 +128,7 @@ rt::Task<Result<std::string>> EncryptedStore::rewrite_some(std::string after, st
   MK_CO_ASSIGN(const store::Range page, co_await inner_.range("", after, kRewritePage, 0));
   for (const auto& entry : page.entries) {
     if (as_wanted(entry)) continue;
-    MK_CO_ASSIGN(SharedBytes plain, open(entry.key, entry.value));
+    MK_CO_ASSIGN(SharedBytes plain, ring_.open(entry.key, entry.value));
     std::vector<Operation> operations;
     operations.emplace_back(Operation::Kind::kPut, entry.key, std::move(plain), entry.revision);
     auto done = co_await commit(std::move(operations), store::Durability::kDurable);

@@ -4,10 +4,12 @@
 #include <string>
 #include <vector>
 
-#include "encryption/key_ring.h"
+#include "mk/instance/key_ring.h"
 #include "mk/store/store.h"
 
 namespace mk::node {
+
+using instance::KeyRing;
 
 // The store as the API server sees it: what the key ring covers is encrypted below and plain above. Format:
 // README.md here.
@@ -48,8 +50,6 @@ class EncryptedStore : public store::Store {
  private:
   using Read = rt::Task<Result<std::vector<store::Change>>> (store::Store::*)(store::Revision, std::size_t);
   rt::Task<Result<std::vector<store::Change>>> opened(Read read, store::Revision after, std::size_t limit);
-  SharedBytes seal(const std::string& key, const SharedBytes& value) const;
-  Result<SharedBytes> open(const std::string& key, const SharedBytes& value) const;
   bool as_wanted(const store::Entry& entry) const;
   Result<void> take_ring(const SharedBytes& value, store::Revision revision);
   void fed(const std::vector<store::Change>& changes);

@@ -10,8 +10,8 @@
 #include "run_task.h"
 
 using namespace mk;
+using instance::KeyRing;
 using node::EncryptedStore;
-using node::KeyRing;
 
 namespace {
 
@@ -146,10 +146,10 @@ TEST_CASE("a lost root key is told with what to do") {
 }
 
 TEST_CASE("a key ring of a newer format is refused") {
-  std::string text = pki::unseal(kRoot, node::encode_ring(KeyRing(), kRoot), "mk key ring").value();
+  std::string text = pki::unseal(kRoot, instance::encode_ring(KeyRing(), kRoot), "mk key ring").value();
   const std::string format = "\"format\":1";
   text.replace(text.find(format), format.size(), "\"format\":2");
-  const auto refused = node::decode_ring(pki::seal(kRoot, text, "mk key ring"), kRoot);
+  const auto refused = instance::decode_ring(pki::seal(kRoot, text, "mk key ring"), kRoot);
   REQUIRE(!refused.ok());
   CHECK(refused.error().message().find("newer mk") != std::string::npos);
 }

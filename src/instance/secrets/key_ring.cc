@@ -1,4 +1,4 @@
-#include "encryption/key_ring.h"
+#include "mk/instance/key_ring.h"
 
 #include <algorithm>
 
@@ -7,13 +7,47 @@
 #include "mk/base/strings.h"
 #include "mk/pki/seal.h"
 
-namespace mk::node {
+namespace mk::instance {
 namespace {
 
-constexpr std::int64_t kFormat = 1, kDay = 86400;
-constexpr const char* kPlace = "mk key ring";
+constexpr std::int64_t kRingFormat = 1, kRetiredSeconds = 86400;
+constexpr const char* kRingContext = "mk key ring";
+// No object begins so: its first four bytes are a length (apiserver's cached_object.cc) below this number.
+constexpr std::string_view kSealedMagic("\0mke\1", 5);
+constexpr std::size_t kSealedHead = kSealedMagic.size() + 4;
 
 }  // namespace
+
+bool is_sealed(std::string_view value) {
+  return value.starts_with(kSealedMagic) && value.size() > kSealedHead;
+}
+
+std::uint32_t key_of(std::string_view value) {
+  std::uint32_t id = 0;
+  for (std::size_t i = kSealedHead; i-- > kSealedMagic.size();)
+    id = id << 8 | static_cast<unsigned char>(value[i]);
+  return id;
+}
+
+SharedBytes KeyRing::seal(const std::string& key, const SharedBytes& value) const {
+  const Key& with = keys.front();
+  std::string out(kSealedMagic);
+  for (int i = 0; i < 4; ++i) out.push_back(static_cast<char>(with.id >> (8 * i)));
+  out += pki::seal(with.secret, value.view(), key);
+  return SharedBytes(std::move(out));
+}
+
+Result<SharedBytes> KeyRing::open(const std::string& key, const SharedBytes& value) const {
+  if (!is_sealed(value.view())) return value;
+  const auto* with = find(key_of(value.view()));
+  if (with == nullptr)
+    return Error(Reason::kInternalError, key + " is encrypted with key " +
+                                             std::to_string(key_of(value.view())) +
+                                             ", which is no longer known; restore a snapshot");
+  auto plain = pki::unseal(with->secret, value.view().substr(kSealedHead), key);
+  if (!plain.ok()) return std::move(plain).error().wrap("cannot decrypt " + key);
+  return SharedBytes(std::move(plain).value());
+}
 
 const KeyRing::Key* KeyRing::find(std::uint32_t id) const {
   const auto found = std::find_if(keys.begin(), keys.end(), [id](const Key& key) { return key.id == id; });
@@ -26,7 +60,8 @@ bool KeyRing::covers(std::string_view store_key) const {
 }
 
 void KeyRing::rotate(std::int64_t now) {
-  std::erase_if(keys, [now](const Key& key) { return key.retired != 0 && key.retired < now - kDay; });
+  std::erase_if(keys,
+                [now](const Key& key) { return key.retired != 0 && key.retired < now - kRetiredSeconds; });
   std::uint32_t last = 0;
   for (Key& key : keys) {
     last = std::max(last, key.id);
@@ -46,16 +81,16 @@ std::string encode_ring(const KeyRing& ring, const std::string& root_key) {
     item["retired"] = key.retired;
     keys.push_back(std::move(item));
   }
-  out["format"] = kFormat;
+  out["format"] = kRingFormat;
   out["enabled"] = ring.enabled;
   out["resources"] = api::texts(ring.resources);
   out["keys"] = std::move(keys);
   out["rewritten"] = ring.rewritten;
-  return pki::seal(root_key, api::to_json(api::Json(std::move(out))), kPlace);
+  return pki::seal(root_key, api::to_json(api::Json(std::move(out))), kRingContext);
 }
 
 Result<KeyRing> decode_ring(std::string_view sealed, const std::string& root_key) {
-  const auto text = pki::unseal(root_key, sealed, kPlace);
+  const auto text = pki::unseal(root_key, sealed, kRingContext);
   if (!text.ok())
     return Error(
         Reason::kInvalid,
@@ -63,7 +98,7 @@ Result<KeyRing> decode_ring(std::string_view sealed, const std::string& root_key
         "data directory is not the one they were written with; copy it from another server, or restore "
         "a snapshot");
   MK_ASSIGN(const api::Json json, api::parse_json(*text, 8));
-  if (const std::int64_t format = api::num(json, "format"); format != kFormat)
+  if (const std::int64_t format = api::num(json, "format"); format != kRingFormat)
     return Error(Reason::kInvalid, "the encryption keys were written by a newer mk (format " +
                                        std::to_string(format) + "); use that version on this server too");
   KeyRing out;
@@ -83,4 +118,4 @@ Result<KeyRing> decode_ring(std::string_view sealed, const std::string& root_key
   return out;
 }
 
-}  // namespace mk::node
+}  // namespace mk::instance
