@@ -4,6 +4,7 @@
 #include <boost/json/object.hpp>
 #include <deque>
 
+#include "browser.h"
 #include "jobs.h"
 #include "ledger.h"
 #include "mk/api/resource.h"
@@ -49,12 +50,14 @@ class BackupService : public Service {
 
   rt::Task<> stop() override {
     is_stopped_ = true;
+    browser_.close_all();
     return tasks_.stop();
   }
 
   std::string metrics() const override { return status_.metrics(); }
 
   rt::Task<Result<api::Json>> operate(apiserver::OperationCall call) override {
+    if (Browser::answers(call)) co_return co_await browser_.operate(std::move(call), tasks_);
     if (call.method == "POST" && is_job_verb(call.rest))
       co_return add_job({std::move(call.rest), std::move(call.body)});
     if (call.method == "POST" && (call.rest == "list" || call.rest == "password" || call.rest == "cancel"))
@@ -375,6 +378,7 @@ class BackupService : public Service {
   const Server server_;
   Status status_;
   Activity activity_;
+  Browser browser_{server_};
   const api::Seconds started_ = now();
   std::map<std::string, Attempt> attempts_;  // by destination
   rt::MonoTime pending_at_ = clock().mono(), resume_at_ = clock().mono();
