@@ -41,6 +41,8 @@ Error explain(const net::CurlAnswer& answer, const std::string& where) {
   const std::string region =
       header == answer.headers.end() ? xml_element(answer.body, "Region") : header->second;
   if (!region.empty() && answer.status <= 400) message += " (the bucket needs --s3-region " + region + ")";
+  if (code == "InvalidObjectState")
+    return Error(Reason::kConflict, message + " (the object is archived; restore it in the bucket first)");
   if (answer.status == 403) message += " (check --s3-access-key, --s3-secret-key and --s3-region)";
   if (answer.status == 404) return Error(Reason::kNotFound, std::move(message));
   return Error(answer.status == 403 ? Reason::kForbidden : Reason::kServiceUnavailable, std::move(message));

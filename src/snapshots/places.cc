@@ -112,6 +112,8 @@ Result<std::optional<SnapshotFacts>> Places::facts_of(const Snapshot& snapshot) 
                    : read_snapshot_facts(snapshot.size, read_end);
   if (facts.ok()) return std::optional(std::move(*facts));
   if (!snapshot.problem.empty() || facts.error().is(Reason::kInvalid)) return std::optional<SnapshotFacts>();
+  // An archived object does not show whose it is.
+  if (facts.error().is(Reason::kConflict)) return std::optional<SnapshotFacts>();
   return std::move(facts).error();
 }
 

@@ -239,6 +239,24 @@ class InABucket(unittest.TestCase):
         run(cluster, "snapshot", "delete", "old", *flags)
         self.assertNotIn("old", names(cluster, *flags))
 
+    def test_pruning_goes_on_past_an_archived_snapshot(self):
+        cluster = Cluster(fixture.lab, "archive", agent=False, flags=["--disable-snapshots"])
+        self.addCleanup(cluster.host.end)
+        cluster.start()
+        flags = [*self.flags(), "--s3-folder", "edge"]
+        saved = [saved_name(run(cluster, "snapshot", "save", *flags)) for _ in range(2)]
+        archived = saved[0].rpartition("-")[0] + "-1"
+        digest, checksum = hashlib.sha256(b"x" * 99).hexdigest(), base64.b64encode(hashlib.md5(b"x" * 99).digest()).decode()
+        cluster.host.run("curl", "-fsS", "--noproxy", "*", "--aws-sigv4", "aws:amz:us-east-1:s3", "--user", "it-is-me:secret",
+                         "-H", "x-amz-content-sha256: " + digest, "-H", "Content-MD5: " + checksum, "-X", "PUT", "-d", "x" * 99,
+                         f"http://{self.store.at(4568)}/backups/edge/{archived}")
+        run(cluster, "snapshot", "prune", "--snapshot-retention", "1", *flags)
+        self.assertEqual(set(names(cluster, *flags)), {archived, saved[1]})
+        cluster.stop()
+        said = run(cluster, "snapshot", "restore", archived, *flags, check=False).stderr
+        self.assertIn("the object is archived", said)
+        self.assertNotIn("--s3-access-key", said)
+
     def test_a_snapshot_goes_there_and_comes_back_to_another_machine(self):
         cluster = Cluster(fixture.lab, "first", agent=False, flags=["--disable-snapshots", "--secrets-encryption"])
         self.addCleanup(cluster.host.end)
