@@ -24,6 +24,7 @@ ALLOWED = {
     "kubelet/volumes/nested_mounts.cc": (r"parent.get\(\), name, 0", "a link in the place of a mount point in a pod's files"),
     "kubelet/volumes/pod_volumes.cc": (r"dir", "a pod's own directory; a removal enters no mount"),
     "kubelet/backup/scratch.cc": (r".*", "scratch directories, which never hold live data"),
+    "kubelet/backup/salvage.cc": (r"directory, name, .*", "the damaged files of a download"),
     "kubelet/backup/": (r"record|tree|place \+ ./tree.|target|staged.*", "records, downloads and staged copies"),
 }
 

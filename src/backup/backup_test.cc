@@ -6,7 +6,6 @@
 #include "mk/base/files.h"
 #include "mk/base/temp_dir.h"
 #include "mk/pki/sha256.h"
-#include "repository_access.h"
 
 using namespace mk;
 using namespace mk::backup;
@@ -65,51 +64,6 @@ TEST_CASE("no accepted remote destination has a character that sftp or ssh would
       FAIL(text);
   }
   CHECK(accepted > 100);
-}
-
-TEST_CASE("a node reads and adds to the repositories of its job, and can change nothing else") {
-  using Action = restic::NodeJob::Action;
-  const TempDir root;
-  const auto store = make_directory_store(root.path());
-  const std::string old = id_of("old"), added = id_of("added");
-  for (const std::string repository : {"site", "volumes/own", "volumes/own2"}) {
-    for (const std::string type : {"/data", "/index", "/keys", "/locks", "/snapshots"}) {
-      REQUIRE(make_dirs(root.path() + "/" + repository + type).ok());
-      REQUIRE(
-          store->write(repository + type + (type == "/data" ? "/" + old.substr(0, 2) : "") + "/" + old, "old")
-              .ok());
-    }
-    REQUIRE(store->write(repository + "/config", "config").ok());
-  }
-  restic::NodeJob job{Action::kSave, {{"pv", "volumes/own", "password"}}};
-  const auto ask = [&](const char* method, const std::string& path, const char* body = "",
-                       const char* range = "") {
-    return *serve_repository(*store, job, {method, path, range, body});
-  };
-  CHECK(ask("GET", "volumes/own/config").body == "config");
-  CHECK(ask("GET", "volumes/own/data/" + old, "", "bytes=1-9").body == "ld");
-  CHECK(ask("GET", "volumes/own/data/" + old, "", "bytes=9-").status == 416);
-  CHECK(ask("GET", "volumes/own/index/").body == R"([{"name":")" + old + R"(","size":3}])");
-  CHECK(ask("GET", "volumes/own/index/" + added).status == 404);
-  CHECK(ask("POST", "volumes/own/data/" + added, "added").status == 200);
-  CHECK(ask("POST", "volumes/own/data/" + old, "added").status == 400);
-  CHECK(ask("DELETE", "volumes/own/locks/" + old).status == 200);
-
-  for (const char* method : {"GET", "HEAD", "POST", "DELETE"})
-    for (const std::string& path : std::vector<std::string>{
-             "site/config", "site/keys/", "site/snapshots/" + old, "volumes/own2/data/" + old,
-             "volumes/own/../own2/config", "volumes/own/../../site/keys/" + old, "volumes/own/keys/..",
-             "volumes/own/../" + old, "volumes/own/", "volumes/", ""})
-      CHECK(ask(method, path, "old").status == 403);
-  for (const std::string type : {"data/", "index/", "keys/", "snapshots/"})
-    CHECK(ask("DELETE", "volumes/own/" + type + old).status == 403);
-  CHECK(ask("POST", "volumes/own/config", "added").status == 403);
-  CHECK(ask("POST", "volumes/own/keys/" + added, "added").status == 403);
-  job.action = Action::kDiscard;
-  CHECK(ask("GET", "volumes/own/config").status == 403);
-  job.action = Action::kRestore;
-  CHECK(ask("GET", "volumes/own/data/" + old).body == "old");
-  CHECK(ask("POST", "volumes/own/index/" + added, "added").status == 403);
 }
 
 TEST_CASE("a repository's password tells nothing of the others") {

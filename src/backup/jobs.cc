@@ -14,6 +14,7 @@
 #include "operation_steps.h"
 #include "planning.h"
 #include "restore.h"
+#include "sample.h"
 #include "save.h"
 
 namespace mk::backup {
@@ -106,7 +107,9 @@ rt::Task<Result<api::Json>> check(const Run& run, Status& status, bool reads_all
   run.show("reading the backups");
   const std::string part =
       reads_all ? kAllData : fmt::format("{}/{}", status.checks % kCheckParts + 1, kCheckParts);
-  const auto checked = co_await run.blocking([catalog, part] { return catalog.check(part); });
+  auto checked = co_await run.blocking([catalog, part] { return catalog.check(part); });
+  if (checked.ok() && status.newest)
+    checked = co_await check_sample(run, catalog, *status.newest, status.checks);
   status.check_error = error_text(checked);
   if (checked.ok() || reads_all) status.checked = run.now();
   MK_CO_TRY(checked);

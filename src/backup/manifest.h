@@ -25,6 +25,8 @@ struct Entry {
   std::string machine = {};                         // Machine::id of `node`; v1.37.3+mk.3 has recorded none
   std::string trash_entry = {};                     // in an undelete, instead of a snapshot
   api::Json volume_object = {}, claim_object = {};  // the claim's is null if the volume was not bound
+  std::int64_t lost_count = 0;                      // as in a volumes::Item
+  std::vector<std::string> lost_files = {};
 
   std::string subject() const;  // "volume claim shop/db", or "images of node till"
   api::Json to_json() const;
@@ -53,6 +55,8 @@ struct Entry {
     field("sparse", &Entry::is_sparse);
     field("fromServer", &Entry::is_from_server);
     field("trashEntry", &Entry::trash_entry);
+    field("lostCount", &Entry::lost_count);
+    field("lostFiles", &Entry::lost_files);
   }
 };
 

@@ -222,11 +222,32 @@ class StepWork {
     // What a node has lost is restored without a plan.
     const bool spares_trash =
         !operation_.spec.skips_checks && (operation_.spec.is_move() || operation_.spec.node.empty());
-    restic::Outcome outcome =
-        (co_await run_.on_node(std::move(node), action, {entry_of(item_)}, destination, spares_trash))
-            .front();
-    if (!outcome.error.empty()) co_return Error(Reason::kServiceUnavailable, outcome.error);
+    restic::Outcome outcome = (co_await run_.on_node(std::move(node), action, {entry_of(item_)}, destination,
+                                                     spares_trash, operation_.spec.is_partial))
+                                  .front();
+    if (!outcome.error.empty()) {
+      const std::string advice = co_await advice_after(outcome);
+      co_return Error(Reason::kServiceUnavailable, outcome.error + advice);
+    }
+    if (operation_.spec.is_partial) {
+      item_.lost_count = outcome.lost_count;
+      item_.lost_files = outcome.lost_files;
+    }
     co_return outcome;
+  }
+
+  // A claim that this operation has created under another name would be in the way of the next one.
+  rt::Task<std::string> advice_after(restic::Outcome outcome) {
+    const volumes::OperationSpec& spec = operation_.spec;
+    if (spec.type != OperationType::kRestore) co_return "";
+    const auto node = co_await run_.find(api::resources::kNodes, api::Key("", item_.node));
+    if (spec.is_partial && node.ok() && *node && !has_capability(*node, capability::kPartialRestores))
+      co_return "; node " + item_.node + " must be upgraded for --partial";
+    if (outcome.defect.empty()) co_return "";
+    const bool is_beside = !(spec.to_ns + spec.to_claim).empty();
+    co_return fmt::format(". Restore the claim {}with an earlier --number{}",
+                          is_beside ? "under a new name, " : "with --in-place, and ",
+                          spec.is_partial ? "" : ", or with --partial for the files that can be read");
   }
 
   // Deletes the pods that the node names, until it names none.

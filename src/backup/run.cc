@@ -35,6 +35,43 @@ rt::Task<Result<std::unique_ptr<net::RawStream>>> connect_to_node(const Run& run
 }
 
 // What a node reports counts only for the items of its job.
+rt::Task<Result<void>> follow_messages(const Run& run, std::string node, restic::JobChannel& channel,
+                                       const std::vector<Entry>& entries,
+                                       std::shared_ptr<RepositoryAccess> access,
+                                       std::map<std::string, restic::Outcome>& outcomes) {
+  const auto entry_of = [&entries](const std::string& volume) {
+    return std::ranges::find(entries, volume, &Entry::volume);
+  };
+  std::string cause;
+  for (;;) {
+    auto message = co_await rt::with_timeout(*run.server.process.clock, kNodeSilenceMax, channel.receive());
+    if (!message) co_return Error(Reason::kTimeout, "node " + node + " has stopped answering");
+    if (!message->ok()) co_return std::move(*message).error().wrap("node " + node);
+    if (auto* request = std::get_if<restic::FileRequest>(&**message); request != nullptr && access) {
+      const auto asked = std::make_shared<const restic::FileRequest>(std::move(*request));
+      auto response = co_await run.blocking([access, asked] { return access->serve(*asked); });
+      if (!response.ok()) cause = "the destination fails: " + response.error().message();
+      if (response.ok() && response->status == 400)
+        cause = "the server has refused an upload: " + response->body;
+      MK_CO_TRY(co_await channel.send(response.ok() ? std::move(*response) : restic::FileResponse{403}));
+    } else if (const auto* progress = std::get_if<restic::Progress>(&**message)) {
+      if (entry_of(progress->volume) != entries.end())
+        run.activity = {entry_of(progress->volume)->subject(), progress->done, progress->total};
+    } else if (auto* outcome = std::get_if<restic::Outcome>(&**message)) {
+      // restic sees only that its request was refused.
+      if (!outcome->error.empty() && !cause.empty()) outcome->error = cause;
+      cause.clear();
+      if (entry_of(outcome->volume) != entries.end()) outcomes.try_emplace(outcome->volume, *outcome);
+    } else {
+      const auto* end = std::get_if<restic::JobEnd>(&**message);
+      co_return end != nullptr && end->error.empty()
+          ? ok()
+          : Error(Reason::kInternalError,
+                  "node " + node + ": " + (end != nullptr ? end->error : "unexpected message"));
+    }
+  }
+}
+
 rt::Task<Result<void>> follow_node(const Run& run, std::string node, restic::NodeJob job,
                                    const std::vector<Entry>& entries, std::shared_ptr<FileStore> store,
                                    std::map<std::string, restic::Outcome>& outcomes) {
@@ -52,38 +89,11 @@ rt::Task<Result<void>> follow_node(const Run& run, std::string node, restic::Nod
                 [&outcomes](const restic::JobItem& item) { return outcomes.contains(item.volume); });
   restic::JobChannel channel(std::move(stream));
   MK_CO_TRY(co_await channel.send(job));
-  const auto shared_job = std::make_shared<const restic::NodeJob>(std::move(job));
-  const auto entry_of = [&entries](const std::string& volume) {
-    return std::ranges::find(entries, volume, &Entry::volume);
-  };
-  std::string store_error;
-  for (;;) {
-    auto message = co_await rt::with_timeout(*run.server.process.clock, kNodeSilenceMax, channel.receive());
-    if (!message) co_return Error(Reason::kTimeout, "node " + node + " has stopped answering");
-    if (!message->ok()) co_return std::move(*message).error().wrap("node " + node);
-    if (auto* request = std::get_if<restic::FileRequest>(&**message); request != nullptr && store) {
-      const auto asked = std::make_shared<const restic::FileRequest>(std::move(*request));
-      auto response = co_await run.blocking(
-          [store, shared_job, asked] { return serve_repository(*store, *shared_job, *asked); });
-      if (!response.ok()) store_error = response.error().message();
-      MK_CO_TRY(co_await channel.send(response.ok() ? std::move(*response) : restic::FileResponse{403}));
-    } else if (const auto* progress = std::get_if<restic::Progress>(&**message)) {
-      if (entry_of(progress->volume) != entries.end())
-        run.activity = {entry_of(progress->volume)->subject(), progress->done, progress->total};
-    } else if (auto* outcome = std::get_if<restic::Outcome>(&**message)) {
-      // restic sees only that its request was refused.
-      if (!outcome->error.empty() && !store_error.empty())
-        outcome->error = "the destination fails: " + store_error;
-      store_error.clear();
-      if (entry_of(outcome->volume) != entries.end()) outcomes.try_emplace(outcome->volume, *outcome);
-    } else {
-      const auto* end = std::get_if<restic::JobEnd>(&**message);
-      co_return end != nullptr && end->error.empty()
-          ? ok()
-          : Error(Reason::kInternalError,
-                  "node " + node + ": " + (end != nullptr ? end->error : "unexpected message"));
-    }
-  }
+  if (!store) co_return co_await follow_messages(run, node, channel, entries, nullptr, outcomes);
+  const auto access = std::make_shared<RepositoryAccess>(std::move(store), std::move(job),
+                                                         run.server.options.paths().backup() + "/transit");
+  co_return co_await close_after(follow_messages(run, node, channel, entries, access, outcomes), access,
+                                 run.server.process.pool, *run.server.process.clock);
 }
 
 }  // namespace
@@ -153,7 +163,7 @@ rt::Task<Result<api::Object>> Run::annotate(api::Object volume,
 
 rt::Task<std::vector<restic::Outcome>> Run::on_node(std::string node, Action action,
                                                     std::vector<Entry> entries, Destination destination,
-                                                    bool spares_trash) const {
+                                                    bool spares_trash, bool is_partial) const {
   const instance::Options& options = server.options;
   const bool is_own = !options.disable_agent && node == snapshots::node_name_of(options);
   restic::NodeJob job{action,
@@ -163,6 +173,7 @@ rt::Task<std::vector<restic::Outcome>> Run::on_node(std::string node, Action act
                       options.backup_pause_seconds,
                       destination.is_temporary() ? 0 : options.backup_bandwidth,
                       spares_trash};
+  job.is_partial = is_partial;
   for (const Entry& entry : entries)
     job.items.push_back({entry.volume, entry.repository, destination.password_of(entry.repository),
                          entry.snapshot, entry.is_sparse, entry.fingerprint, entry.trash_entry, entry.bytes});

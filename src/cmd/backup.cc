@@ -32,6 +32,7 @@ struct RestoreFlags {
   bool site = false, start = false, in_place = false, is_dry_run = false, skips_checks = false;
   std::string node, claim, ns, as, to_ns, at;
   int number = 0;
+  bool is_partial = false;
 
   void declare(FlagSet& flags) {
     flags.boolean("site", site, "restore the whole site");
@@ -40,6 +41,8 @@ struct RestoreFlags {
     flags.text("claim", claim, "restore this claim");
     flags.text("namespace", ns, "restore the claims of this namespace");
     flags.boolean("in-place", in_place, "stop the pods of a claim that exists, and replace its data");
+    flags.boolean("partial", is_partial,
+                  "restore the readable files of a damaged backup, and list the others");
     flags.boolean("dry-run", is_dry_run, kDryRunHelp);
     flags.boolean("skip-checks", skips_checks, kSkipChecksHelp);
     flags.text("as", as, "restore the claim under this name");
@@ -50,7 +53,7 @@ struct RestoreFlags {
   }
 
   bool is_empty() const {
-    return !site && !start && !in_place && !is_dry_run && !skips_checks && number == 0 &&
+    return !site && !start && !in_place && !is_dry_run && !skips_checks && number == 0 && !is_partial &&
            (node + claim + ns + as + to_ns + at).empty();
   }
 
@@ -61,6 +64,8 @@ struct RestoreFlags {
     if (start && !site) return Error(Reason::kInvalid, "--start needs --site");
     if (site && (is_dry_run || skips_checks))
       return Error(Reason::kInvalid, "--site has no --dry-run and no --skip-checks");
+    if (is_partial && (claim + ns).empty())
+      return Error(Reason::kInvalid, "--partial needs --claim or --namespace");
     const bool is_beside = !as.empty() || !to_ns.empty();
     if ((!as.empty() && claim.empty()) || ((is_beside || in_place) && claim.empty() && ns.empty()) ||
         (is_beside && in_place))
@@ -183,7 +188,8 @@ int restore_backup(const AdminFlags& flags, const RestoreFlags& what, const std:
                                .in_place = what.in_place,
                                .number = what.number,
                                .until = until,
-                               .skips_checks = what.skips_checks},
+                               .skips_checks = what.skips_checks,
+                               .is_partial = what.is_partial},
                               what.is_dry_run, is_json);
 }
 

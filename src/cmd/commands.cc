@@ -106,7 +106,7 @@ const std::vector<Command> kCommands{
       {"restore --node NODE", "restores the volumes and images that a node has lost", kTextOrJson},
       {"restore --claim NS/NAME", "restores one claim", kTextOrJson},
       {"restore --namespace NS", "restores the claims of a namespace", kTextOrJson}},
-     {"at", "number", "start", "in-place", "as", "to-namespace", "dry-run", "skip-checks",
+     {"at", "number", "start", "in-place", "partial", "as", "to-namespace", "dry-run", "skip-checks",
       "backup-destination", "backup-password-file", "kubeconfig", "data-dir", "config"},
      "Run it on a server that has --backup-destination. A restore takes the newest consistent backup, unless "
      "--at or "

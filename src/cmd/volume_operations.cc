@@ -44,6 +44,15 @@ void print_plan(const api::Json& plan, const mk::volumes::OperationSpec& spec) {
   }
 }
 
+void print_lost_files(const api::Json& item) {
+  const std::int64_t count = api::num(item, "lostCount");
+  if (count == 0) return;
+  const auto names = api::strings(item, "lostFiles");
+  fmt::print("NOT restored, because the backup is damaged:\n");
+  for (const std::string& name : names) fmt::print("  {}\n", terminal_text(name));
+  if (count > std::ssize(names)) fmt::print("  and {} more\n", count - std::ssize(names));
+}
+
 // A server of v1.37.3+mk.3 lists no items.
 void print_moved(const api::Json& result, const mk::volumes::OperationSpec& spec) {
   fmt::print("claim {}/{} is now {}on node {}\n", spec.ns, spec.claim,
@@ -81,6 +90,7 @@ int print_entries(const Result<api::Json>& result, const char* done, bool is_jso
     const auto text = [&entry](std::string_view key) { return terminal_text(api::str(entry, key)); };
     const std::string subject = subject_of_item(entry);
     if (!text("error").empty() || !text("inconsistency").empty()) exit_code = 1;
+    if (api::num(entry, "lostCount") != 0) exit_code = 1;
     if (is_json) continue;
     if (!text("error").empty()) {
       fmt::print("NOT {}: {}: {}\n", done, subject, text("error"));
@@ -99,6 +109,7 @@ int print_entries(const Result<api::Json>& result, const char* done, bool is_jso
       fmt::print("{}", source_of_item(entry));
     if (paused > 0) fmt::print("; paused for {} ms", paused);
     fmt::print("{}{}\n", text("inconsistency").empty() ? "" : "; NOT CONSISTENT: ", text("inconsistency"));
+    print_lost_files(entry);
   }
   if (is_json) std::puts(api::to_json(*result).c_str());
   return exit_code;

@@ -116,6 +116,18 @@ std::string poly1305(std::string_view key, std::string_view text) {
   return made ? mac : "";
 }
 
+// Returns "" on a failure.
+std::string aes_counter_mode(const EVP_CIPHER* kind, std::string_view key, std::string_view counter,
+                             std::string_view text) {
+  std::string out(text.size(), '\0');
+  const CipherRun run(EVP_CIPHER_CTX_new());
+  int size = 0;
+  if (EVP_EncryptInit_ex(run.get(), kind, nullptr, input_of(key), input_of(counter)) != 1 ||
+      EVP_EncryptUpdate(run.get(), output_of(out), &size, input_of(text), static_cast<int>(text.size())) != 1)
+    out.clear();
+  return out;
+}
+
 struct ScryptHash {
   std::string salt, key;
   std::uint64_t n = 0, r = 0, p = 0;
@@ -199,6 +211,32 @@ Result<std::string> open_secretbox(std::string_view key, std::string_view sealed
   std::string text(hidden);
   for (std::size_t i = 0; i < text.size(); ++i) text[i] = static_cast<char>(text[i] ^ stream[kKeySize + i]);
   return text;
+}
+
+Result<std::string> open_aes_poly1305(std::string_view key, std::string_view sealed) {
+  if (key.size() != 4 * kBlock || sealed.size() < kBlock + kMacSize) return not_this_key();
+  const auto nonce = sealed.substr(0, kBlock),
+             hidden = sealed.substr(kBlock, sealed.size() - kBlock - kMacSize);
+  // The first block of the key stream is the encrypted nonce.
+  const std::string pad =
+      aes_counter_mode(EVP_aes_128_ctr(), key.substr(2 * kBlock, kBlock), nonce, std::string(kBlock, '\0'));
+  const std::string mac = poly1305(std::string(key.substr(3 * kBlock)) + pad, hidden);
+  if (!equal_secrets(mac, sealed.substr(sealed.size() - kMacSize))) return not_this_key();
+  std::string text = aes_counter_mode(EVP_aes_256_ctr(), key.substr(0, 2 * kBlock), nonce, hidden);
+  if (text.size() != hidden.size()) return not_this_key();
+  return text;
+}
+
+Result<std::string> scrypt(std::string_view password, std::string_view salt, ScryptCost cost,
+                           std::size_t size) {
+  constexpr std::uint64_t kMemoryMax = 128 << 20, kPassesMax = 200;
+  std::string key(size, '\0');
+  const bool made = cost.p <= kPassesMax &&
+                    EVP_PBE_scrypt(password.data(), password.size(), input_of(salt), salt.size(), cost.n,
+                                   cost.r, cost.p, kMemoryMax, output_of(key), key.size()) == 1;
+  ERR_clear_error();
+  if (!made) return Error(Reason::kInvalid, "the parameters of scrypt are malformed or too costly");
+  return key;
 }
 
 bool is_scrypt_hash(std::string_view text) {

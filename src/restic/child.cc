@@ -89,28 +89,37 @@ void drain(const pollfd& polled, UniqueFd& pipe, std::string& text) {
   if (count == 0 || (count < 0 && errno != EINTR)) pipe.reset();
 }
 
+// Passes on the complete lines of `text`, and removes them. It has no line feed before `from`.
+void pass_lines(std::string& text, std::size_t from, const std::function<void(std::string_view)>& read) {
+  std::size_t start = 0;
+  for (auto end = text.find('\n', from); end != std::string::npos; end = text.find('\n', start = end + 1))
+    read(std::string_view(text).substr(start, end - start));
+  text.erase(0, start);
+}
+
 // Reads both pipes to their end. Returns why the program had to be ended, or "".
 std::string follow(pid_t pid, const Child& child, const Control& control, std::array<UniqueFd, 2> pipes,
                    std::string& errors) {
-  std::string line, ended;
+  std::string line, error_line, ended;
   std::int64_t done = control.done;
   SteadyClock::time_point stalled_at = SteadyClock::time_point::max(), kill_at = stalled_at;
   while ((pipes[0] || pipes[1]) && SteadyClock::now() < kill_at) {
     std::array<pollfd, 2> polled{{{pipes[0].get(), POLLIN, 0}, {pipes[1].get(), POLLIN, 0}}};
     ::poll(polled.data(), polled.size(), 200);
-    const std::size_t before = line.size();
+    const std::size_t before = line.size(), errors_before = errors.size();
     drain(polled[0], pipes[0], line);
     drain(polled[1], pipes[1], errors);
+    if (child.read_error) {
+      const std::size_t error_before = error_line.size();
+      pass_lines(error_line.append(errors, errors_before), error_before, child.read_error);
+    }
     if (errors.size() > kErrorsMax) errors.erase(kErrorsMax / 2, errors.size() - kErrorsMax);
-    std::size_t start = 0;
-    for (auto end = line.find('\n', before); end != std::string::npos; end = line.find('\n', start = end + 1))
-      child.read_line(std::string_view(line).substr(start, end - start));
-    line.erase(0, start);
+    pass_lines(line, before, child.read_line);
     if (std::exchange(done, control.done) != control.done) stalled_at = SteadyClock::now() + kStallMax;
     if (!ended.empty()) continue;
     if (child.why_stop) ended = child.why_stop();
     if (control.stop) ended = "restic was stopped";
-    if (line.size() > kLineMax) ended = "restic printed a line of more than 64 MiB";
+    if (line.size() + error_line.size() > kLineMax) ended = "restic printed a line of more than 64 MiB";
     if (SteadyClock::now() > stalled_at) ended = "restic made no progress for two hours";
     if (ended.empty()) continue;
     ::kill(pid, SIGINT);  // restic then removes its lock

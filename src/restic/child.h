@@ -14,6 +14,7 @@ struct Child {
   Confined confined;
   std::function<void(std::string_view line)> read_line;  // of the standard output
   std::function<std::string()> why_stop = nullptr;
+  std::function<void(std::string_view line)> read_error = nullptr;  // of the standard error
 };
 
 struct ChildExit {

@@ -4,6 +4,7 @@
 #include <boost/json/object.hpp>
 
 #include "mk/api/record.h"
+#include "mk/base/strings.h"
 #include "mk/base/terminal_text.h"
 #include "mk/base/utf8.h"
 #include "mk/restic/restic.h"
@@ -24,6 +25,7 @@ JsonObject header_of(const NodeJob& job) {
           {"tag", job.tag},
           {"pauseSeconds", job.pause_seconds},
           {"kibPerSecond", job.kib_per_second},
+          {"partial", job.is_partial},
           {"sparesTrash", job.spares_trash}};
 }
 
@@ -74,7 +76,7 @@ Error malformed_message() {
 
 Result<JobMessage> decode_job(const Json& json) {
   const std::int64_t action = api::num(json, "action", -1);
-  if (action < 0 || action > static_cast<int>(NodeJob::Action::kExamine)) return malformed_message();
+  if (action < 0 || action > static_cast<int>(NodeJob::Action::kSample)) return malformed_message();
   NodeJob job{static_cast<NodeJob::Action>(action),
               {},
               api::flag(json, "direct"),
@@ -82,6 +84,7 @@ Result<JobMessage> decode_job(const Json& json) {
               api::num(json, "pauseSeconds"),
               api::num(json, "kibPerSecond"),
               api::flag(json, "sparesTrash")};
+  job.is_partial = api::flag(json, "partial");
   if (job.pause_seconds < 0 || job.pause_seconds > INT32_MAX) return malformed_message();
   if (!api::record::decode_into(api::list(json, "items"), job.items)) return malformed_message();
   for (JobItem& item : job.items) {
@@ -108,6 +111,9 @@ Result<JobMessage> decode_message(const Json& json, std::string body) {
       !has_plain_id(outcome.base))
     return malformed_message();
   bound_texts(outcome);
+  outcome.lost_files.resize(std::min(outcome.lost_files.size(), kLostNamesMax));
+  for (std::string& name : outcome.lost_files)
+    name = std::string(utf8_head(replace_all(terminal_text(name), "\n", " "), kLostNameMax));
   return JobMessage(std::move(outcome));
 }
 

@@ -71,6 +71,7 @@ struct Restic::Call {
   Confined confined = {};
   std::string* unread = nullptr;  // a backup that lacks files succeeds, and says why here
   std::function<std::string()> why_stop = nullptr;
+  LineReader read_line = nullptr;  // instead of read_message
 };
 
 std::string Snapshot::tag(std::string_view name) const {
@@ -100,7 +101,9 @@ Result<std::string> Restic::run(const Call& call) const {
   if (program.empty()) MK_TRY(installed_version());
   std::string output;
   const auto read_line = [&](std::string_view line) {
-    if (!call.read_message) {
+    if (call.read_line) {
+      call.read_line(line);
+    } else if (!call.read_message) {
       if (output.size() < kOutputMax) output.append(line).push_back('\n');
     } else if (const auto message = api::parse_json(line.substr(std::min(line.find('{'), line.size())));
                message.ok()) {
@@ -110,6 +113,7 @@ Result<std::string> Restic::run(const Call& call) const {
   const auto start = [&](const std::vector<std::string>& arguments) {
     Child child{{program},    environment_of(repository_), call.directory, call.confined, read_line,
                 call.why_stop};
+    child.read_error = read_error_;
     child.argv.insert(child.argv.end(), repository_.flags.begin(), repository_.flags.end());
     if (cache_.empty())
       child.argv.emplace_back("--no-cache");
@@ -129,6 +133,17 @@ Result<std::string> Restic::run(const Call& call) const {
   else if (exit.code != 0)
     return error_of(call.arguments.front(), exit);
   return output;
+}
+
+Result<std::string> Restic::inspect(std::vector<std::string> arguments, LineReader read_line) const {
+  arguments.insert(arguments.begin() + 1, "--no-lock");
+  return run({.arguments = std::move(arguments), .read_line = std::move(read_line)});
+}
+
+Restic Restic::with_error_reader(LineReader read_error) const {
+  Restic out = *this;
+  out.read_error_ = std::move(read_error);
+  return out;
 }
 
 Result<void> Restic::init() const {

@@ -62,6 +62,8 @@ Result<void> OperationSpec::check() const {
   if (type == OperationType::kRestore ? !trash_entry.empty() : number != 0 || !until.empty())
     return Error(Reason::kInvalid,
                  "only a restore selects a backup, and only an undelete an entry of the trash");
+  if (is_partial && type != OperationType::kRestore)
+    return Error(Reason::kInvalid, "only a restore can be partial");
   if (trash_entry.empty() ? ns.empty() : !ns.empty() || !claim.empty())
     return Error(Reason::kInvalid, "name a namespace, a namespace and a claim, or an entry of the trash");
   if (!to_claim.empty() && claim.empty() && trash_entry.empty())

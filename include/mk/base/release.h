@@ -55,6 +55,8 @@ inline constexpr Capability kPlanDownloads(Release::kMk4);  // it downloads a re
 inline constexpr Capability kMoveComparesContent(Release::kMk4);
 // It has a trash for volumes, and examines its disks and images for the plan of an operation.
 inline constexpr Capability kVolumeTrash(Release::kMk4);
+// It restores the readable files of a damaged backup, and samples for a check.
+inline constexpr Capability kPartialRestores(Release::kMk4);
 
 }  // namespace capability
 }  // namespace mk

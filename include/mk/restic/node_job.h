@@ -16,6 +16,7 @@ namespace mk::restic {
 
 inline constexpr char kJobPath[] = "/mk-volumes", kJobProtocol[] = "mk-volumes.1";
 inline constexpr std::size_t kFileMax = 64 << 20;  // of a repository; restic's packs have about 16 MiB
+inline constexpr std::size_t kLostNamesMax = 100, kLostNameMax = 200;
 
 // A volume, or the node's imported images.
 struct JobItem {
@@ -52,6 +53,7 @@ struct NodeJob {
     kRestore,
     kDiscard,  // gives up the source of a move, or the copy of a cancelled one
     kExamine,  // for a plan; it changes nothing
+    kSample,   // restores some files into scratch space, and compares them
   };
   Action action = Action::kSave;
   std::vector<JobItem> items = {};
@@ -59,6 +61,7 @@ struct NodeJob {
   std::string tag = {};
   std::int64_t pause_seconds = 0, kib_per_second = 0;  // a rate of 0 is unlimited
   bool spares_trash = false;                           // A download fails before the trash would give way.
+  bool is_partial = false;                             // A download leaves out the files that are damaged.
 };
 
 struct Progress {
@@ -78,6 +81,10 @@ struct Outcome {
   bool is_sparse = false;
   std::vector<std::string> missing_images = {}, imported_images = {};
   bool has_no_trash = false;  // The volume's retention is 0.
+  // The files that a partial download has left out, and the names of the first of them.
+  std::int64_t lost_count = 0;
+  std::vector<std::string> lost_files = {};
+  std::string defect = {};  // what a sample has shown; an error only means that none could be taken
 
   static void fields(auto&& field) {
     field("volume", &Outcome::volume);
@@ -94,6 +101,9 @@ struct Outcome {
     field("missingImages", &Outcome::missing_images);
     field("importedImages", &Outcome::imported_images);
     field("noTrash", &Outcome::has_no_trash);
+    field("lostCount", &Outcome::lost_count);
+    field("lostFiles", &Outcome::lost_files);
+    field("defect", &Outcome::defect);
   }
 };
 

@@ -99,6 +99,11 @@ class Restic {
   Result<void> forget(const std::vector<std::string>& snapshots) const;
   // Checks the structure, and reads a part of the data, such as "3/10". kInvalid: it has found damage.
   Result<void> check(const std::string& part) const;
+  // Runs a command that only reads, without a lock. Its output goes to `read_line`, or else is returned.
+  using LineReader = std::function<void(std::string_view line)>;
+  Result<std::string> inspect(std::vector<std::string> arguments, LineReader read_line = nullptr) const;
+  // A copy that also passes each line of restic's standard error to `read_error`.
+  Restic with_error_reader(LineReader read_error) const;
 
  private:
   struct Call;
@@ -107,6 +112,7 @@ class Restic {
   Repository repository_;
   std::string cache_;  // "": none
   std::shared_ptr<Control> control_;
+  LineReader read_error_ = nullptr;
 };
 
 }  // namespace mk::restic

@@ -31,6 +31,7 @@ struct OperationSpec {
   std::string until = {};   // RFC 3339 in UTC
   std::string trash_entry = {};
   bool skips_checks = false;
+  bool is_partial = false;  // A restore leaves out the files that are damaged.
 
   bool is_move() const { return type == OperationType::kMove || type == OperationType::kConvert; }
   // kInvalid: a field is missing, or has no meaning for the type.
@@ -49,6 +50,7 @@ struct OperationSpec {
     field("until", &OperationSpec::until);
     field("trashEntry", &OperationSpec::trash_entry);
     field("skipChecks", &OperationSpec::skips_checks);
+    field("partial", &OperationSpec::is_partial);
   }
 };
 
@@ -73,6 +75,8 @@ struct Item {
   std::string error = {}, skipped = {};
   api::Json volume_object = {}, claim_object = {};  // to create
   std::string former_claim = {};                    // NAMESPACE/CLAIM whose data it gets
+  std::int64_t lost_count = 0;                      // the files that a partial restore has left out
+  std::vector<std::string> lost_files = {};         // the first of them
 
   bool has_source() const { return !snapshot.empty() || !trash_entry.empty(); }
   std::string subject() const {
@@ -101,6 +105,8 @@ struct Item {
     field("volumeObject", &Item::volume_object);
     field("claimObject", &Item::claim_object);
     field("formerClaim", &Item::former_claim);
+    field("lostCount", &Item::lost_count);
+    field("lostFiles", &Item::lost_files);
   }
 };
 

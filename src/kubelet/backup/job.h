@@ -60,6 +60,7 @@ rt::Task<Result<void>> save_images(VolumeJob& job, restic::JobItem item, restic:
 rt::Task<Result<void>> restore_images(VolumeJob& job, restic::JobItem item);
 rt::Task<Result<void>> restore_volume(VolumeJob& job, restic::JobItem item, restic::Outcome& outcome);
 rt::Task<Result<void>> examine_item(VolumeJob& job, restic::JobItem item, restic::Outcome& outcome);
+rt::Task<Result<void>> sample_volume(VolumeJob& job, restic::JobItem item, restic::Outcome& outcome);
 rt::Task<Result<void>> discard_volume(VolumeJob& job, restic::JobItem item);
 
 }  // namespace mk::kubelet

@@ -4,9 +4,12 @@
 
 #include <algorithm>
 
+#include "backup/download.h"
 #include "backup/job.h"
 #include "backup/room.h"
+#include "backup/salvage.h"
 #include "mk/api/mirror.h"
+#include "mk/api/record.h"
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/files.h"
@@ -23,6 +26,7 @@ namespace {
 
 constexpr int kSparseVersion = 15, kIncrementalVersion = 17;  // of restic
 constexpr BackupScratch::Kind kDownload = BackupScratch::Kind::kRestore;
+constexpr char kLostRecord[] = "/lost";  // beside kDownloadedMark: what that download lacks
 
 // Programs are left out, because a hole would cost them their capabilities.
 void punch_holes(int directory, const char* name, const struct stat& info) {
@@ -40,19 +44,6 @@ void punch_holes(int directory, const char* name, const struct stat& info) {
   }
   const timespec times[] = {info.st_atim, info.st_mtim};
   ::futimens(file.get(), times);
-}
-
-// The snapshot may be another node's, so restic gets no way out of the target.
-Result<void> download_tree(const restic::Restic& program, const BackupScratch& scratch,
-                           const std::string& snapshot, const std::string& target,
-                           std::vector<std::string> flags,
-                           const std::function<std::string()>& why_stop = nullptr) {
-  MK_TRY(make_dirs(target, 0700));
-  const UniqueFd opened(sys::open(target, O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  if (!opened) return sys_error("open", target);
-  if (!restic::can_confine()) return program.restore(snapshot, target, std::move(flags), {}, why_stop);
-  return program.restore(snapshot, scratch.view(), std::move(flags), {opened.get(), scratch.view(), true},
-                         why_stop);
 }
 
 // What kDownloadedMark holds if `directory` is this snapshot. The inode stays the same through the rename.
@@ -77,7 +68,7 @@ struct Download {
   BackupScratch scratch;
   KubeletOptions options;
   api::volume::Hold hold;
-  bool is_move, spares_trash;
+  bool is_move, spares_trash, is_partial;
 
   // Returns the directory with the new data, or "" if an earlier attempt has put it in place.
   Result<std::string> run() const {
@@ -95,7 +86,8 @@ struct Download {
                    "the node already has a directory " + directory.path() + "; move that away");
     MK_TRY(write_file(place + kDownloadedMark, ""));
     if (item.trash_entry.empty()) {
-      MK_TRY(fetch(place + "/tree"));
+      MK_ASSIGN(const LostFiles lost, fetch(place + "/tree"));
+      if (is_partial) MK_TRY(write_file(place + kLostRecord, api::to_json(api::record::encode(lost)), 0600));
     } else {
       MK_TRY(remove_tree(place + "/tree"));
       MK_ASSIGN(data, trash_of(options).recover(item.trash_entry, item.volume, place));
@@ -123,14 +115,14 @@ struct Download {
     return no_room();
   }
 
-  Result<void> fetch(const std::string& tree) const {
+  Result<LostFiles> fetch(const std::string& tree) const {
     MK_ASSIGN(const int version, restic::installed_version());
     std::vector<std::string> flags;
     if (item.is_sparse && version >= kSparseVersion) flags.emplace_back("--sparse");
     if (is_move) flags.emplace_back("--verify");
     // restic compares the content of the files that it finds, because a change may keep a size and a time.
     if (version >= kIncrementalVersion) flags.emplace_back("--delete");
-    if (version < kIncrementalVersion) MK_TRY(remove_tree(tree));
+    if (version < kIncrementalVersion || is_partial) MK_TRY(remove_tree(tree));
     const volumes::Trash trash = trash_of(options);
     const std::int64_t reserve = room_at(options, tree).reserve;
     // The size is an estimate, so only the disk itself ends a download.
@@ -142,7 +134,13 @@ struct Download {
       const bool fits = spares_trash ? room.keeps_trash() : trash.make_room(tree, reserve).ok();
       return fits ? "" : no_room().message();
     };
-    auto done = download_tree(program, scratch, item.snapshot, tree, std::move(flags), why_stop);
+    const auto attempt = [&](const restic::Restic& observed, std::vector<std::string> more) -> Result<void> {
+      if (version < kIncrementalVersion) MK_TRY(remove_tree(tree));
+      more.insert(more.end(), flags.begin(), flags.end());
+      return download_tree(observed, scratch, item.snapshot, tree, std::move(more), why_stop);
+    };
+    auto done = is_partial ? restore_readable(program, item.snapshot, tree, attempt)
+                           : restore_whole(program, attempt);
     if (const std::string why = why_stop(); !why.empty()) done = Error(Reason::kServiceUnavailable, why);
     if (!done.ok() && done.error().message().find("no space left") != std::string::npos)
       MK_TRY(remove_tree(tree));
@@ -151,7 +149,14 @@ struct Download {
       return Error(Reason::kInvalid, "snapshot " + item.snapshot + " holds no volume");
     if (item.is_sparse && version < kSparseVersion) walk_tree(tree + "/data", punch_holes);
     const UniqueFd synced(sys::open(tree, O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-    return synced && ::syncfs(synced.get()) == 0 ? ok() : sys_error("sync", tree);
+    if (!synced || ::syncfs(synced.get()) != 0) return sys_error("sync", tree);
+    return done;
+  }
+
+  Result<LostFiles> lost_files() const {
+    if (!is_partial) return LostFiles();
+    MK_ASSIGN(const std::string record, read_file(scratch.path_of(kDownload, item.volume) + kLostRecord));
+    return api::record::parse<LostFiles>(record);
   }
 
   // A restore of missing data keeps the files that it finds.
@@ -172,6 +177,17 @@ struct Download {
 
 }  // namespace
 
+Result<void> download_tree(const restic::Restic& program, const BackupScratch& scratch,
+                           const std::string& snapshot, const std::string& target,
+                           std::vector<std::string> flags, const std::function<std::string()>& why_stop) {
+  MK_TRY(make_dirs(target, 0700));
+  const UniqueFd opened(sys::open(target, O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (!opened) return sys_error("open", target);
+  if (!restic::can_confine()) return program.restore(snapshot, target, std::move(flags), {}, why_stop);
+  return program.restore(snapshot, scratch.view(), std::move(flags), {opened.get(), scratch.view(), true},
+                         why_stop);
+}
+
 rt::Task<Result<void>> restore_volume(VolumeJob& job, restic::JobItem item, restic::Outcome& outcome) {
   using namespace api::volume;
   const KubeletOptions& options = job.context.options;
@@ -187,14 +203,19 @@ rt::Task<Result<void>> restore_volume(VolumeJob& job, restic::JobItem item, rest
                                                              : api::mirror::as_mirrored(volume);
   MK_CO_TRY(co_await job.hold(volume));
   MK_CO_ASSIGN(const restic::Restic program, co_await job.open(item));
-  const Download download{program, item,    LocalDirectory(options, volume), job.scratch, options,
-                          hold,    is_move, job.request.spares_trash};
+  const Download download{program, item,    LocalDirectory(options, volume), job.scratch,           options,
+                          hold,    is_move, job.request.spares_trash,        job.request.is_partial};
   const auto may_replace = [download, is_provisioned = !volume.label(kLocalPathNode).empty()] {
     return download.is_needed(is_provisioned);
   };
   MK_CO_ASSIGN(const bool is_needed, co_await job.step(may_replace));
   if (!is_needed) co_return ok();
-  MK_CO_ASSIGN(const std::string data, co_await job.step([download] { return download.run(); }));
+  const auto downloaded = co_await job.step([download] { return download.run(); });
+  if (!downloaded.ok() && is_damage(downloaded.error())) outcome.defect = downloaded.error().message();
+  MK_CO_ASSIGN(const std::string data, downloaded);
+  MK_CO_ASSIGN(LostFiles lost, co_await job.step([download] { return download.lost_files(); }));
+  outcome.lost_count = lost.count;
+  outcome.lost_files = std::move(lost.names);
   outcome.snapshot = item.snapshot;
   if (data.empty()) co_return ok();
   if (!replaces) MK_CO_TRY(co_await job.step([download] { return download.check_undoable(); }));

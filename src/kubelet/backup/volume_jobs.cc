@@ -70,6 +70,7 @@ rt::Task<Result<void>> prepare_job(VolumeJob& job) {
 rt::Task<Result<void>> run_item(VolumeJob& job, restic::JobItem item, restic::Outcome& outcome) {
   const Action action = job.request.action;
   if (action == Action::kExamine) return examine_item(job, std::move(item), outcome);
+  if (action == Action::kSample) return sample_volume(job, std::move(item), outcome);
   if (action == Action::kDiscard) return discard_volume(job, std::move(item));
   if (!item.volume.empty()) return restore_volume(job, std::move(item), outcome);
   return action == Action::kSave ? save_images(job, std::move(item), outcome)
@@ -87,7 +88,7 @@ rt::Task<Result<void>> run_items(VolumeJob& job) {
     }
     restic::Outcome outcome{item.volume};
     if (const auto done = co_await run_item(job, item, outcome); !done.ok())
-      outcome = {item.volume, done.error().message()};
+      outcome = {.volume = item.volume, .error = done.error().message(), .defect = outcome.defect};
     MK_CO_TRY(co_await job.channel.send(std::move(outcome)));
   }
   co_return co_await save_volumes(job, std::move(to_save));

@@ -1,0 +1,45 @@
+#include "sample.h"
+
+#include <algorithm>
+
+#include "mk/api/resource.h"
+#include "mk/api/volume_backup.h"
+#include "mk/api/volume_matching.h"
+#include "mk/base/log.h"
+#include "mk/base/strings.h"
+
+namespace mk::backup {
+
+rt::Task<Result<void>> check_sample(const Run& run, Catalog catalog, Manifest newest, std::int64_t round) {
+  constexpr std::size_t kVolumesMax = 3;
+  std::vector<Entry>& entries = newest.entries;
+  // In a snapshot that is not of one instant, a file's times do not tell which content was saved.
+  std::erase_if(entries, [](const Entry& each) {
+    return each.volume.empty() || each.snapshot.empty() || !each.error.empty() || !each.inconsistency.empty();
+  });
+  std::ranges::sort(entries, {}, &Entry::repository);
+  std::vector<std::string> defects;
+  for (std::size_t i = 0; i < std::min(kVolumesMax, entries.size()); ++i) {
+    const Entry& entry = entries[(static_cast<std::size_t>(round) * kVolumesMax + i) % entries.size()];
+    MK_CO_ASSIGN(const api::Object volume,
+                 co_await run.find(api::volume::kVolumes, api::Key("", entry.volume)));
+    if (!volume || volume.uid() != entry.uid) continue;
+    const std::string name(api::volume::data_node(volume));
+    if (name.empty()) continue;
+    MK_CO_ASSIGN(const api::Object node, co_await run.find(api::resources::kNodes, api::Key("", name)));
+    if (!is_ready_node(node) || !has_capability(node, capability::kPartialRestores)) continue;
+    run.show("restoring a sample of " + entry.subject());
+    const std::vector<Entry> asked(1, entry);
+    const restic::Outcome outcome =
+        (co_await run.on_node(name, restic::NodeJob::Action::kSample, asked, catalog.destination())).front();
+    if (!outcome.error.empty())
+      Log("node").info("a check has taken no sample", "of", entry.subject(), "why", outcome.error);
+    else if (!outcome.defect.empty())
+      defects.push_back(entry.subject() + ": " + outcome.defect);
+  }
+  if (defects.empty()) co_return ok();
+  co_return Error(Reason::kInternalError, "a trial restore of backup " + std::to_string(newest.number) +
+                                              " has failed: " + join(defects, "; "));
+}
+
+}  // namespace mk::backup
