@@ -6,6 +6,7 @@
 
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/restic/format.h"
 #include "spare_files.h"
 
 namespace mk::backup {
@@ -138,7 +139,7 @@ Result<std::map<std::string, std::string>> Catalog::snapshot_files(const std::st
   MK_ASSIGN(const auto files, store().list(directory));
   std::map<std::string, std::string> out;
   for (const FileStore::File& file : files)
-    if (is_content_name(file.name)) out.emplace(file.name.substr(0, 8), directory + "/" + file.name);
+    if (restic::is_file_id(file.name)) out.emplace(file.name.substr(0, 8), directory + "/" + file.name);
   return out;
 }
 

@@ -200,10 +200,6 @@ class SftpStore : public FileStore {
 
 }  // namespace
 
-bool is_content_name(std::string_view name) {
-  return name.size() == 64 && name.find_first_not_of("0123456789abcdef") == std::string_view::npos;
-}
-
 std::shared_ptr<FileStore> make_directory_store(std::string root) {
   return std::make_shared<DirectoryStore>(std::move(root));
 }

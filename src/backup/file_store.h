@@ -28,9 +28,6 @@ class FileStore {
   virtual Result<void> remove(const std::string& path) const = 0;  // It need not exist.
 };
 
-// restic names each file except `config` by the SHA-256 of its content.
-bool is_content_name(std::string_view name);
-
 std::shared_ptr<FileStore> make_directory_store(std::string root);
 // `scratch` is a private directory for files in transit.
 std::shared_ptr<FileStore> make_bucket_store(instance::S3Settings settings, std::string scratch);

@@ -17,6 +17,7 @@
 #include "pruning.h"
 #include "repair.h"
 #include "restore.h"
+#include "sample.h"
 #include "save.h"
 
 namespace mk::backup {
@@ -117,6 +118,13 @@ rt::Task<Result<void>> check(const Run& run, DestinationStatus& status, bool rea
   const std::string part =
       reads_all ? kAllData : fmt::format("{}/{}", status.checks % kCheckParts + 1, kCheckParts);
   if (checked.ok()) checked = co_await check_destination(run, *ledger, part);
+  if (checked.ok() && !ledger->manifests.empty()) {
+    Manifest newest = ledger->manifests.back();
+    std::erase_if(newest.entries, [&ledger](const Entry& each) {
+      return ledger->record.damage_of(each.repository) != nullptr;
+    });
+    checked = co_await check_sample(run, ledger->catalog, std::move(newest), status.checks);
+  }
   status.check_error = error_text(checked);
   if (checked.ok() || reads_all) status.checked = run.now();
   MK_CO_TRY(checked);

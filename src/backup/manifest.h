@@ -25,6 +25,8 @@ struct Entry {
   std::string trash_entry = {};                     // in an undelete, instead of a snapshot
   std::int64_t deleted_seconds = 0;                 // how long its claim has been gone
   api::Json volume_object = {}, claim_object = {};  // the claim's is null if the volume was not bound
+  std::int64_t lost_count = 0;                      // as in a volumes::Item
+  std::vector<std::string> lost_files = {};
 
   std::string subject() const;  // "volume claim shop/db", or "images of node till"
   api::Json to_json() const;
@@ -54,6 +56,8 @@ struct Entry {
     field("fromServer", &Entry::is_from_server);
     field("trashEntry", &Entry::trash_entry);
     field("deletedSeconds", &Entry::deleted_seconds);
+    field("lostCount", &Entry::lost_count);
+    field("lostFiles", &Entry::lost_files);
   }
 };
 

@@ -6,6 +6,7 @@
 
 #include "mk/base/ids.h"
 #include "mk/base/strings.h"
+#include "mk/restic/format.h"
 #include "mk/snapshots/places.h"
 #include "operation_steps.h"
 #include "operations.h"
@@ -117,7 +118,7 @@ struct Sweep {
     for (const std::string& directory : directories) {
       MK_ASSIGN(const auto files, store.list(directory));
       for (const FileStore::File& file : files)
-        if (is_content_name(file.name)) MK_TRY(store.remove(directory + "/" + file.name));
+        if (restic::is_file_id(file.name)) MK_TRY(store.remove(directory + "/" + file.name));
     }
     ledger.record.clear_damage(repository);
     return ok();

@@ -7,6 +7,7 @@
 #include "mk/base/files.h"
 #include "mk/base/log.h"
 #include "mk/pki/certificate.h"
+#include "mk/restic/format.h"
 #include "node_saving.h"
 #include "pruning.h"
 #include "spare_files.h"
@@ -38,7 +39,7 @@ Result<void> find_bad_files(const Catalog& catalog, const std::string& directory
       bad.is_readable = bytes.ok();
       return bytes.ok() ? pki::sha256_hex(*bytes) == file.name : bytes.error().is(Reason::kNotFound);
     };
-    if (is_content_name(file.name) && !is_intact() && !is_intact()) out.push_back(std::move(bad));
+    if (restic::is_file_id(file.name) && !is_intact() && !is_intact()) out.push_back(std::move(bad));
   }
   return ok();
 }

@@ -5,6 +5,7 @@
 #include "mk/api/record.h"
 #include "mk/base/strings.h"
 #include "mk/pki/certificate.h"
+#include "mk/restic/format.h"
 
 namespace mk::backup {
 namespace {
@@ -29,7 +30,7 @@ Result<SpareFiles> read_keys(const FileStore& store, const std::string& reposito
   std::ranges::sort(files, {}, &FileStore::File::name);
   SpareFiles out;
   for (const FileStore::File& file : files) {
-    if (!is_content_name(file.name)) continue;
+    if (!restic::is_file_id(file.name)) continue;
     all.push_back(file.name);
     const std::string bytes = store.read(repository + "/keys/" + file.name).value_or("");
     if (pki::sha256_hex(bytes) != file.name) continue;

@@ -34,7 +34,7 @@ struct RestoreFlags {
   bool site = false, start = false, in_place = false, is_dry_run = false, skips_checks = false;
   std::string node, claim, ns, as, to_ns, at;
   int number = 0;
-  bool with_objects = false;
+  bool with_objects = false, is_partial = false;
 
   void declare(FlagSet& flags) {
     flags.boolean("site", site, "restore the whole site");
@@ -44,6 +44,8 @@ struct RestoreFlags {
     flags.text("namespace", ns, "restore the claims of this namespace");
     flags.boolean("in-place", in_place, "stop the pods of a claim that exists, and replace its data");
     flags.boolean("with-objects", with_objects, "also restore the objects that the namespace lacks");
+    flags.boolean("partial", is_partial,
+                  "restore the readable files of a damaged backup, and list the others");
     flags.boolean("dry-run", is_dry_run, kDryRunHelp);
     flags.boolean("skip-checks", skips_checks, kSkipChecksHelp);
     flags.text("as", as, "restore the claim under this name");
@@ -54,8 +56,8 @@ struct RestoreFlags {
   }
 
   bool is_empty() const {
-    return !site && !start && !in_place && !is_dry_run && !skips_checks && !with_objects && number == 0 &&
-           (node + claim + ns + as + to_ns + at).empty();
+    return !site && !start && !in_place && !is_dry_run && !skips_checks && !with_objects && !is_partial &&
+           number == 0 && (node + claim + ns + as + to_ns + at).empty();
   }
 
   Result<void> check() const {
@@ -67,6 +69,11 @@ struct RestoreFlags {
     if (start && !site) return Error(Reason::kInvalid, "--start needs --site");
     if (site && (is_dry_run || skips_checks))
       return Error(Reason::kInvalid, "--site has no --dry-run and no --skip-checks");
+    if (is_partial && with_objects)
+      return Error(Reason::kInvalid,
+                   "restore damaged claims with --partial first, and then use --with-objects");
+    if (is_partial && (claim + ns).empty())
+      return Error(Reason::kInvalid, "--partial needs --claim or --namespace");
     const bool is_beside = !as.empty() || !to_ns.empty();
     if ((!as.empty() && claim.empty()) || ((is_beside || in_place) && claim.empty() && ns.empty()) ||
         (is_beside && in_place))
@@ -246,7 +253,8 @@ int restore_backup(const AdminFlags& flags, const RestoreFlags& what, const std:
        .in_place = what.in_place,
        .number = what.number,
        .until = until,
-       .skips_checks = what.skips_checks},
+       .skips_checks = what.skips_checks,
+       .is_partial = what.is_partial},
       what.is_dry_run, is_json);
 }
 

@@ -15,6 +15,7 @@ struct Child {
   std::function<void(std::string_view line)> read_line;  // of the standard output
   std::function<std::string()> why_stop = nullptr;
   std::function<void(std::string_view bytes)> read_bytes = nullptr;  // replaces read_line
+  std::function<void(std::string_view line)> read_error = nullptr;   // of the standard error
 };
 
 struct ChildExit {

@@ -110,8 +110,8 @@ class Restic {
   // Visits `path` and what it contains. A path that does not exist is no error.
   Result<void> list(const std::string& snapshot, const std::string& path, bool is_recursive,
                     const std::function<void(const Node&)>& visit) const;
-  // Passes on a file, or a directory as a tar archive. restic ends the archive early and still succeeds if it
-  // cannot read a subdirectory.
+  // Passes on a file, or a directory as a tar archive. Success does not prove that the archive is whole, so
+  // the caller compares it with list().
   Result<void> dump(const std::string& snapshot, const std::string& path,
                     std::function<void(std::string_view bytes)> write) const;
   // Visits the paths that `to` has added, or whose content or type differs. Invalid UTF-8 in them is
@@ -128,6 +128,11 @@ class Restic {
   // Copies the intact blobs of a pack to a new one, and deletes the pack. It requires restic 0.17, which
   // leaves its copy in `scratch`.
   Result<void> salvage(const std::string& pack, const std::string& scratch) const;
+  // Runs a command that only reads, without a lock. Its output goes to `read_line`, or else is returned.
+  using LineReader = std::function<void(std::string_view line)>;
+  Result<std::string> inspect(std::vector<std::string> arguments, LineReader read_line = nullptr) const;
+  // A copy that also passes each line of restic's standard error to `read_error`.
+  Restic with_error_reader(LineReader read_error) const;
 
  private:
   struct Call;
@@ -136,6 +141,7 @@ class Restic {
   Repository repository_;
   std::string cache_;  // "": none
   std::shared_ptr<Control> control_;
+  LineReader read_error_ = nullptr;
 };
 
 }  // namespace mk::restic
