@@ -12,7 +12,7 @@ namespace mk::kubelet {
 
 namespace {
 
-constexpr unsigned char kStdin = 0, kStdout = 1, kStderr = 2, kError = 3, kResize = 4, kClose = 255;
+constexpr unsigned char kStdin = 0, kStdout = 1, kStderr = 2, kErrorChannel = 3, kResize = 4, kClose = 255;
 
 rt::Task<> last_of(rt::Task<> work, int& left) {
   co_await std::move(work);
@@ -61,7 +61,7 @@ class StreamSession {
 
   rt::Task<> run() {
     // Tells the client that the streams are open. One that has gone already may have sent all it had to say.
-    (void)co_await send(options_.stdout ? kStdout : options_.stderr ? kStderr : kError, "");
+    (void)co_await send(options_.stdout ? kStdout : options_.stderr ? kStderr : kErrorChannel, "");
     if (co_await rt::race(outputs_then_status(), inputs()) == 0) co_await socket_->close(1000, "");
   }
 
@@ -93,7 +93,7 @@ class StreamSession {
   rt::Task<> outputs_then_status() {
     co_await both(pump(session_->output(), kStdout), pump(session_->error(), kStderr));
     const auto exit_code = co_await session_->wait();
-    if (auto words = last_words(*socket_, exit_code)) (void)co_await send(kError, std::move(*words));
+    if (auto words = last_words(*socket_, exit_code)) (void)co_await send(kErrorChannel, std::move(*words));
   }
 
   // Ends when nothing that follows matters any more.
@@ -110,7 +110,7 @@ class StreamSession {
     while (writing_) co_await written_.wait();
     writing_ = true;
     if (auto words = last_words(*socket_, 0)) {
-      net::WebSocket::Message message(!base64_, frame_of(kError, *words, base64_));
+      net::WebSocket::Message message(!base64_, frame_of(kErrorChannel, *words, base64_));
       (void)co_await socket_->write(std::move(message));
     }
     co_await socket_->close(1000, "");
@@ -200,7 +200,7 @@ rt::Task<> refuse_stream_session(std::unique_ptr<net::WebSocket> socket, Error e
   const bool base64 = speaks_base64(*socket);
   const Result<int> failed = std::move(error);
   const std::string words = last_words(*socket, failed).value_or("");
-  net::WebSocket::Message message(!base64, frame_of(kError, words, base64));
+  net::WebSocket::Message message(!base64, frame_of(kErrorChannel, words, base64));
   if ((co_await socket->write(std::move(message))).ok()) co_await socket->close(1000, "");
 }
 
