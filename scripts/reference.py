@@ -20,9 +20,9 @@ PAGE = ROOT / "docs" / "reference" / "labels-and-metrics.md"
 # Each key has its place and its meaning.
 USER_KEYS = {
     "mk.io/adopted": ("HelmChart annotation", "k3s installed it, and [no Job runs](k3s.md#helmcharts) until it changes"),
-    "mk.io/backup": ("annotation of a claim or a class",
-                     "`false` leaves its volumes [out of backups](../backup.md#what-is-in-a-backup)"),
-    "mk.io/backup-node": ("PersistentVolume label", "the node that backs up this `local` volume"),
+    "mk.io/backup": ("annotation of a claim, a PersistentVolume or a class",
+                     "`false` leaves a volume out of backups, and `true` [includes](backup.md#which-claims-are-saved) one"),
+    "mk.io/backup-node": ("PersistentVolume label", "the node that backs up this `local` or `hostPath` volume"),
     "mk.io/default-time-zone": ("CronJob annotation", "`Local` or `UTC`: the [default time zone](workloads.md#cronjobs)"),
     "mk.io/ignore-annotations": ("Ingress annotation", "annotations that the [ingress controller](../ingress.md) may ignore"),
     "mk.io/offline-secrets": ("annotation of the Namespace `kube-system`",
@@ -41,6 +41,7 @@ MANAGED_KEYS = {
     "mk.io/keep": ("annotation in an OCI index", "`false` lets the node garbage-collect the imported image"),
     "mk.io/former-pod-networks": ("Node annotation", "the pod ranges that the machine had before; it gets those that are free"),
     "mk.io/last-backup": ("PersistentVolume annotation", "the time of its newest backup"),
+    "mk.io/not-saved": ("PersistentVolume annotation", "why the newest backup has not saved it"),
     "mk.io/move-from": ("PersistentVolume annotation",
                         "the node that it is [moving](../storage.md#moving-a-volume) from, or was on before a restore"),
     "mk.io/move-to": ("PersistentVolume annotation", "the node that it is moving to"),

@@ -35,6 +35,16 @@ bool is_assigned_to(const Object& volume, std::string_view node) {
          std::ranges::any_of(mirror::kNodeLabels, [&](auto label) { return volume.label(label) == node; });
 }
 
+bool is_host_directory(corev1::PersistentVolume volume) {
+  const auto spec = volume.spec();
+  return (spec.local() || spec.host_path()) && spec.volume_mode() != corev1::PersistentVolumeMode::kBlock;
+}
+
+bool is_external(corev1::PersistentVolume volume) {
+  const auto spec = volume.spec();
+  return (spec.nfs() || spec.csi()) && spec.volume_mode() != corev1::PersistentVolumeMode::kBlock;
+}
+
 std::string_view data_node(const Object& volume) {
   if (const auto node = volume.label(kLocalPathNode); !node.empty()) return node;
   if (const auto record = mirror::record_of(volume)) {
@@ -44,9 +54,7 @@ std::string_view data_node(const Object& volume) {
     return volume.label(
         mirror::kNodeLabels[record->index_of(record->primary).value_or(is_first_usable ? 0 : 1)]);
   }
-  const auto spec = corev1::PersistentVolume(volume).spec();
-  const bool is_directory = spec.local() && spec.volume_mode() != corev1::PersistentVolumeMode::kBlock;
-  return is_directory ? volume.label(kBackupNode) : std::string_view();
+  return is_host_directory(volume) ? volume.label(kBackupNode) : std::string_view();
 }
 
 Object in_folder(const Object& volume, std::string_view folder) {

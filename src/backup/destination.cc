@@ -241,6 +241,10 @@ Result<void> check_settings(const instance::Options& options) {
   constexpr int kPauseSecondsMax = 3600;
   if (options.backup_retention < 0 || options.backup_bandwidth < 0)
     return Error(Reason::kInvalid, "--backup-retention and --backup-bandwidth must not be negative");
+  if (options.backup_namespace_seconds < 0 || options.backup_node_seconds < 0 || options.backup_memory < 0)
+    return Error(
+        Reason::kInvalid,
+        "--backup-namespace-seconds, --backup-node-seconds and --backup-memory must not be negative");
   if (options.backup_pause_seconds < 0 || options.backup_pause_seconds > kPauseSecondsMax)
     return Error(Reason::kInvalid, "--backup-pause-seconds must be between 0 and 3600");
   if (!options.backup_ssh_config.empty() &&

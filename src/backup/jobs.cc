@@ -98,7 +98,10 @@ rt::Task<Result<api::Json>> back_up(const Run& run, Status& status, bool only_if
   if (!run.server.options.backup_destination.empty() && !run.server.options.is_copy)
     status.backup_error = error_text(done);
   MK_CO_TRY(done);
-  co_return job_result(status.newest->entries, status.newest->number);
+  api::Json out = job_result(status.newest->entries, status.newest->number);
+  api::set(out, "omitted", api::record::encode(status.newest->omitted));
+  api::set(out, "notes", api::texts(status.newest->notes));
+  co_return out;
 }
 
 rt::Task<Result<api::Json>> check(const Run& run, Status& status, bool reads_all) {

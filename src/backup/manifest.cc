@@ -50,6 +50,8 @@ api::Json Manifest::to_json() const {
                          {"cluster", cluster},
                          {"server", server},
                          {"entries", std::move(listed)},
+                         {"omitted", api::record::encode(omitted)},
+                         {"notes", api::texts(notes)},
                          {"excluded", api::texts(excluded)}};
 }
 
@@ -59,6 +61,9 @@ Result<Manifest> Manifest::from_json(const api::Json& json) {
   const auto text = [&json](std::string_view key) { return std::string(api::str(json, key)); };
   Manifest out{api::num(json, "number"),      text("time"), text("site"), text("cluster"), text("server"), {},
                api::strings(json, "excluded")};
+  // These only inform, so a kind of a later release must not make the backup unreadable.
+  if (!api::record::decode_into(api::list(json, "omitted"), out.omitted)) out.omitted.clear();
+  out.notes = api::strings(json, "notes");
   for (const api::Json& each : api::list(json, "entries")) {
     MK_ASSIGN(Entry entry, Entry::from_json(each));
     out.entries.push_back(std::move(entry));

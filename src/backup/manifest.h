@@ -7,6 +7,7 @@
 
 #include "mk/api/json.h"
 #include "mk/restic/restic.h"
+#include "omission.h"
 
 namespace mk::backup {
 
@@ -25,6 +26,7 @@ struct Entry {
   std::string machine = {};                         // Machine::id of `node`; v1.37.3+mk.3 has recorded none
   std::string trash_entry = {};                     // in an undelete, instead of a snapshot
   api::Json volume_object = {}, claim_object = {};  // the claim's is null if the volume was not bound
+  bool is_external = false;  // It was read through a pod's mount, and can be restored only to a new claim.
 
   std::string subject() const;  // "volume claim shop/db", or "images of node till"
   api::Json to_json() const;
@@ -53,6 +55,7 @@ struct Entry {
     field("sparse", &Entry::is_sparse);
     field("fromServer", &Entry::is_from_server);
     field("trashEntry", &Entry::trash_entry);
+    field("external", &Entry::is_external);
   }
 };
 
@@ -65,6 +68,8 @@ struct Manifest {
   std::string server = {};   // the node name of the server that made the backup
   std::vector<Entry> entries = {};
   std::vector<std::string> excluded = {};  // the uids of the volumes that have opted out
+  std::vector<Omission> omitted = {};
+  std::vector<std::string> notes = {};  // on the data outside claims
 
   api::Json to_json() const;
   static Result<Manifest> from_json(const api::Json& json);

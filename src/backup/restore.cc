@@ -205,6 +205,9 @@ rt::Task<Result<Missing>> mark_missing(const Run& run, Manifest manifest, std::s
       if (entry.node == manifest.server && entry.error.empty()) entry.is_from_server = true;
       MK_CO_ASSIGN(Entry images, co_await mark_images(run, entry, !node.empty()));
       out.entries.push_back(std::move(images));
+    } else if (entry.is_external) {
+      entry.error.clear();  // it is that of a later backup
+      out.entries.emplace_back(entry).skipped = why_not_in_place(entry);
     } else {
       by_uid.emplace(entry.uid, entry);
     }

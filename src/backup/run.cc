@@ -57,7 +57,11 @@ rt::Task<Result<void>> follow_node(const Run& run, std::string node, restic::Nod
     return std::ranges::find(entries, volume, &Entry::volume);
   };
   std::string store_error;
+  // A node ends its job in time, unless it hangs or has an earlier release.
+  const auto latest = run.server.process.clock->mono() + std::chrono::seconds(shared_job->seconds + 30);
   for (;;) {
+    if (shared_job->seconds > 0 && run.server.process.clock->mono() > latest)
+      co_return Error(Reason::kTimeout, restic::kOutOfTime);
     auto message = co_await rt::with_timeout(*run.server.process.clock, kNodeSilenceMax, channel.receive());
     if (!message) co_return Error(Reason::kTimeout, "node " + node + " has stopped answering");
     if (!message->ok()) co_return std::move(*message).error().wrap("node " + node);
@@ -153,7 +157,7 @@ rt::Task<Result<api::Object>> Run::annotate(api::Object volume,
 
 rt::Task<std::vector<restic::Outcome>> Run::on_node(std::string node, Action action,
                                                     std::vector<Entry> entries, Destination destination,
-                                                    bool spares_trash) const {
+                                                    bool spares_trash, std::chrono::seconds limit) const {
   const instance::Options& options = server.options;
   const bool is_own = !options.disable_agent && node == snapshots::node_name_of(options);
   restic::NodeJob job{action,
@@ -162,7 +166,9 @@ rt::Task<std::vector<restic::Outcome>> Run::on_node(std::string node, Action act
                       "cluster=" + server.files.cluster_id,
                       options.backup_pause_seconds,
                       destination.is_temporary() ? 0 : options.backup_bandwidth,
-                      spares_trash};
+                      spares_trash,
+                      limit.count(),
+                      options.backup_memory};
   for (const Entry& entry : entries)
     job.items.push_back({entry.volume, entry.repository, destination.password_of(entry.repository),
                          entry.snapshot, entry.is_sparse, entry.fingerprint, entry.trash_entry, entry.bytes});

@@ -55,7 +55,8 @@ struct Run {
   // that is withheld from the node gets an error.
   rt::Task<std::vector<restic::Outcome>> on_node(std::string node, restic::NodeJob::Action action,
                                                  std::vector<Entry> entries, Destination destination,
-                                                 bool spares_trash = false) const;
+                                                 bool spares_trash = false,
+                                                 std::chrono::seconds limit = {}) const;
   // The same for kExamine. The items have different volumes.
   rt::Task<Result<std::vector<restic::Outcome>>> examine(std::string node,
                                                          std::vector<restic::JobItem> items) const;

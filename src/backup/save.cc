@@ -125,8 +125,7 @@ rt::Task<Result<Manifest>> save_backup(const Run& run, Catalog catalog, std::opt
       if (!entry.snapshot.empty() && !damaged.contains(entry.repository)) earlier[entry.repository] = entry;
   co_await save_entries(run, catalog, manifest.entries, std::move(earlier));
   if (previous) carry_forward(manifest, *previous);
-  std::erase_if(manifest.entries,
-                [](const Entry& each) { return each.snapshot.empty() && each.error.empty(); });
+  omit_empty_entries(manifest);
   for (Entry& entry : manifest.entries)
     if (entry.error.empty() && damaged.contains(entry.repository))
       entry.error = damage_warning(entry.repository);
@@ -142,10 +141,7 @@ rt::Task<Result<Manifest>> save_backup(const Run& run, Catalog catalog, std::opt
         MK_TRY(remove_tree(directory));
         return saved;
       }));
-  // The annotation only informs, and its volume may be gone.
-  for (const Entry& entry : manifest.entries)
-    if (!entry.volume.empty() && entry.error.empty())
-      (void)co_await run.annotate(api::Object(entry.volume_object), {{kLastBackup, entry.time}});
+  co_await annotate_volumes(run, manifest);
   co_return std::move(manifest);
 }
 

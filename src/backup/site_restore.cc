@@ -12,6 +12,7 @@
 #include "mk/instance/health_notes.h"
 #include "mk/snapshots/snapshots.h"
 #include "restore.h"
+#include "selection.h"
 #include "site_files.h"
 #include "succession.h"
 #include "turn.h"
@@ -91,13 +92,19 @@ Result<void> restore_site_from(instance::Options& options, const Choice& choice,
   MK_ASSIGN(const std::string settings, install_site_files(options, directory));
   if (!settings.empty())
     fmt::print("The old server's settings are in {}, without its name and addresses.\n", settings);
-  const auto volumes = std::ranges::count_if(
-      manifest.entries, [](const Entry& each) { return !each.volume.empty() && !each.snapshot.empty(); });
+  const auto volumes = std::ranges::count_if(manifest.entries, [](const Entry& each) {
+    return !each.volume.empty() && !each.snapshot.empty() && !each.is_external;
+  });
   fmt::print(
       "After its start, mk restores the images and {} volumes. Pods wait for their data, and `mk volume "
       "list` shows the state.\n",
       volumes);
+  for (const Omission& each : manifest.omitted)
+    if (each.kind != Omission::Kind::kEmpty)
+      fmt::print("warning: {}: the backup lacks it: {}\n", each.subject(), each.reason);
   for (const Entry& entry : manifest.entries) {
+    if (entry.is_external && !entry.snapshot.empty())
+      fmt::print("warning: {}: {}\n", entry.subject(), why_not_in_place(entry));
     if (!entry.error.empty())
       fmt::print("warning: {}: {}\n", entry.subject(),
                  entry.snapshot.empty() ? "the backup lacks it" : "its data is from " + entry.time);

@@ -119,6 +119,10 @@ std::map<std::string, LastingProblem> Status::problems(api::Seconds started, api
                                  entry.inconsistency,
                              "mk backup now    # after you removed the cause"});
   }
+  for (const Omission& each : newest ? newest->omitted : std::vector<Omission>())
+    if (each.kind == Omission::Kind::kNotIncluded)
+      add(each.volume,
+          {each.subject(), "VolumeNotSaved", "the last backup lacks it: " + each.reason, each.command});
   std::vector<Entry> restores = images;
   for (const Operation& operation : operations) {
     if (operation.status.message.empty() || operation.status.phase == volumes::Phase::kCancelling) continue;

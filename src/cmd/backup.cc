@@ -87,11 +87,24 @@ Result<std::string> parse_until(std::string text) {
   return rt::format_time(rt::WallTime(instant.time_since_epoch()));
 }
 
+// They leave the exit code as it is, because nobody has asked for that data.
+void print_omissions(const api::Json& result) {
+  for (const api::Json& each : api::list(result, "omitted")) {
+    const auto text = [&each](std::string_view key) { return terminal_text(api::str(each, key)); };
+    const std::string subject = text("claim").empty() ? "volume " + text("volume")
+                                                      : "claim " + text("namespace") + "/" + text("claim");
+    fmt::print("{} {}: {}\n", text("kind") == "NotIncluded" ? "NOT saved:" : "skipped", subject,
+               text("reason"));
+  }
+  for (const std::string& note : api::strings(result, "notes")) fmt::print("note: {}\n", terminal_text(note));
+}
+
 int back_up_now(const AdminFlags& flags, bool is_json) {
   const auto result = run_backup_job(flags.kubeconfig(), "now", {});
   const int exit_code = print_entries(result, "saved", is_json);
   if (!result.ok() || is_json) return exit_code;
   const std::int64_t number = api::num(*result, "number");
+  print_omissions(*result);
   fmt::print("made backup {}\n", number);
   if (number == 1)
     std::puts(

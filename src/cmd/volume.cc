@@ -63,18 +63,29 @@ std::string describe_copies(const api::Object& volume, api::JsonObject& item) {
   return out;
 }
 
+// Adds to the item what the newest backup has done with the volume, and returns that as text.
+std::string describe_backup(const api::Object& volume, api::JsonObject& item) {
+  using namespace api::volume;
+  std::string reason(volume.annotation(kNotSaved));
+  if (reason.empty() && volume.annotation(kLastBackup).empty()) reason = "no backup has been made of it";
+  item["backup"] = reason.empty() ? "Saved" : reason == kOptedOut ? "OptedOut" : "NotSaved";
+  if (reason.empty() || reason == kOptedOut) return reason.empty() ? "saved" : reason;
+  item["notSavedReason"] = reason;
+  return "not saved: " + terminal_text(reason);
+}
+
 int list_volumes(const std::string& kubeconfig, bool is_json) {
   const auto listed = ask_server(kubeconfig, Question{"GET", "/api/v1/persistentvolumes"});
   if (!listed.ok()) return fail("volume", listed.error());
   std::set<std::string> silent;
   api::JsonArray items;
-  static constexpr char kRow[] = "{:<32} {:<16} {:<11} {:>8}  {:<20}  {}\n{}";
-  if (!is_json) fmt::print(kRow, "CLAIM", "NODE", "STATE", "USED", "LAST BACKUP", "VOLUME", "");
+  static constexpr char kRow[] = "{:<32} {:<16} {:<11} {:>8}  {:<20}  {:<40}  {}\n{}";
+  if (!is_json) fmt::print(kRow, "CLAIM", "NODE", "STATE", "USED", "LAST BACKUP", "VOLUME", "BACKUP", "");
   for (const api::Json& each : api::list(*listed, "items")) {
     const api::Object volume(each);
     const std::string node(api::volume::data_node(volume)), claim = api::volume::reserved_for(volume);
-    if (node.empty()) continue;
-    const auto used = used_bytes(kubeconfig, node, claim, silent);
+    if (node.empty() && volume_state(volume) != "Bound") continue;
+    const auto used = node.empty() ? std::nullopt : used_bytes(kubeconfig, node, claim, silent);
     const std::string backup(volume.annotation(api::volume::kLastBackup));
     api::JsonObject item{{"claim", claim},
                          {"node", node},
@@ -82,11 +93,12 @@ int list_volumes(const std::string& kubeconfig, bool is_json) {
                          {"usedBytes", used ? api::Json(*used) : api::Json()},
                          {"lastBackup", backup},
                          {"volume", api::text(volume.name())}};
-    const std::string copies = describe_copies(volume, item);
+    const std::string copies = describe_copies(volume, item), saved = describe_backup(volume, item);
     items.push_back(std::move(item));
     if (!is_json)
-      fmt::print(kRow, terminal_text(claim), node, volume_state(volume), used ? size_text(*used) : "-",
-                 backup.empty() ? "none" : terminal_text(backup), volume.name(), copies);
+      fmt::print(kRow, terminal_text(claim), node.empty() ? "-" : node, volume_state(volume),
+                 used ? size_text(*used) : "-", backup.empty() ? "none" : terminal_text(backup),
+                 volume.name(), saved, copies);
   }
   if (is_json) print_json_items(std::move(items));
   return 0;

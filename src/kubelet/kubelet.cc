@@ -86,6 +86,7 @@ class NodeKubelet : public Kubelet {
     auto started = co_await runtime_.containers->start();
     if (!started.ok()) co_return started;
     events_.start(group_);
+    volume_jobs_.hooks().start(group_);
     group_.spawn("the trash of volumes", trash_.run());
     if (!options_.shown_dir.empty() && shown_dir_ != options_.shown_dir)
       events_.node("Warning", "PluginsCannotReachKubelet",
@@ -149,6 +150,7 @@ class NodeKubelet : public Kubelet {
   rt::Task<> stop() override {
     co_await server_.stop();
     co_await volume_jobs_.stop();
+    co_await volume_jobs_.hooks().drain();
     co_await cri_.stop();
     co_await pod_resources_.stop();
     co_await devices_.stop();

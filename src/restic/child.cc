@@ -1,6 +1,7 @@
 #include "child.h"
 
 #include <fcntl.h>
+#include <fmt/core.h>
 #include <poll.h>
 #include <sched.h>
 #include <sys/mount.h>
@@ -18,6 +19,7 @@
 #include <csignal>
 #include <cstring>
 
+#include "mk/base/files.h"
 #include "mk/base/strings.h"
 #include "mk/base/sys.h"
 #include "mk/base/unique_fd.h"
@@ -89,6 +91,17 @@ void drain(const pollfd& polled, UniqueFd& pipe, std::string& text) {
   if (count == 0 || (count < 0 && errno != EINTR)) pipe.reset();
 }
 
+// Until the child has become restic, it shows the memory of this process.
+std::int64_t anonymous_bytes(pid_t pid) {
+  const std::string status = read_file(fmt::format("/proc/{}/status", pid)).value_or("");
+  if (!status.starts_with("Name:\trestic")) return 0;
+  std::int64_t kib = 0;
+  for (const std::string_view line : split(status, '\n'))
+    if (line.starts_with("RssAnon:") || line.starts_with("VmSwap:"))
+      kib += parse_int(trim(line.substr(0, line.rfind(' ')).substr(line.find(':') + 1))).value_or(0);
+  return kib << 10;
+}
+
 // Reads both pipes to their end. Returns why the program had to be ended, or "".
 std::string follow(pid_t pid, const Child& child, const Control& control, std::array<UniqueFd, 2> pipes,
                    std::string& errors) {
@@ -110,6 +123,8 @@ std::string follow(pid_t pid, const Child& child, const Control& control, std::a
     if (!ended.empty()) continue;
     if (child.why_stop) ended = child.why_stop();
     if (control.stop) ended = "restic was stopped";
+    if (const std::int64_t most = control.memory_max; most > 0 && anonymous_bytes(pid) > most)
+      ended = fmt::format("restic needs more than the {} MiB of --backup-memory", most >> 20);
     if (line.size() > kLineMax) ended = "restic printed a line of more than 64 MiB";
     if (SteadyClock::now() > stalled_at) ended = "restic made no progress for two hours";
     if (ended.empty()) continue;

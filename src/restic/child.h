@@ -21,9 +21,9 @@ struct ChildExit {
   std::string errors;  // the start and the end of the standard error
 };
 
-// Runs a program until it exits, `control` says stop, or `control.done` has stood still for two hours after
-// it began to move. The program has a low priority, is the kernel's first choice when memory runs out, and is
-// killed when the calling thread ends. Blocking.
+// Runs a program until it exits, `control` says stop, its memory exceeds that limit, or `control.done` has
+// stood still for two hours after it began to move. The program has a low priority, is the kernel's first
+// choice when memory runs out, and is killed when the calling thread ends. Blocking.
 Result<ChildExit> run_child(const Child& child, const Control& control);
 
 }  // namespace mk::restic

@@ -24,7 +24,9 @@ JsonObject header_of(const NodeJob& job) {
           {"tag", job.tag},
           {"pauseSeconds", job.pause_seconds},
           {"kibPerSecond", job.kib_per_second},
-          {"sparesTrash", job.spares_trash}};
+          {"sparesTrash", job.spares_trash},
+          {"seconds", job.seconds},
+          {"memoryMiB", job.memory_mib}};
 }
 
 JsonObject header_of(const Progress& progress) {
@@ -81,8 +83,11 @@ Result<JobMessage> decode_job(const Json& json) {
               bounded_text(json, "tag"),
               api::num(json, "pauseSeconds"),
               api::num(json, "kibPerSecond"),
-              api::flag(json, "sparesTrash")};
-  if (job.pause_seconds < 0 || job.pause_seconds > INT32_MAX) return malformed_message();
+              api::flag(json, "sparesTrash"),
+              api::num(json, "seconds"),
+              api::num(json, "memoryMiB")};
+  for (const std::int64_t each : {job.pause_seconds, job.seconds, job.memory_mib})
+    if (each < 0 || each > INT32_MAX) return malformed_message();
   if (!api::record::decode_into(api::list(json, "items"), job.items)) return malformed_message();
   for (JobItem& item : job.items) {
     bound_texts(item);

@@ -127,7 +127,10 @@ std::vector<std::string> nodes_with_data(const api::Object& volume) {
 
 std::string directory_of(const api::Object& volume) {
   const auto spec = corev1::PersistentVolume(volume).spec();
-  return std::string(spec.local() ? spec.local().path() : spec.host_path().path());
+  std::string out(spec.local() ? spec.local().path() : spec.host_path().path());
+  // An administrator may write a directory with a final slash.
+  if (!volume.label(kBackupNode).empty() && out.size() > 1 && out.ends_with('/')) out.pop_back();
+  return out;
 }
 
 }  // namespace mk::volumes

@@ -87,6 +87,7 @@ struct Options {
   std::string backup_schedule_cron = "0 */12 * * *";
   std::string backup_password_file, backup_ssh_config;
   int backup_retention = 30, backup_pause_seconds = 10, backup_bandwidth = 0;
+  int backup_namespace_seconds = 2 * 3600, backup_node_seconds = 6 * 3600, backup_memory = 0;
   // Encryption of objects at rest, from the first start on; later it is switched by `mk secrets-encrypt`.
   bool secrets_encryption = false;
   std::vector<std::string> secrets_encryption_resources{"secrets"};

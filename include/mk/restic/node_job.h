@@ -17,13 +17,16 @@ namespace mk::restic {
 inline constexpr char kJobPath[] = "/mk-volumes", kJobProtocol[] = "mk-volumes.1";
 inline constexpr std::size_t kFileMax = 64 << 20;  // of a repository; restic's packs have about 16 MiB
 
+// Part of the error of each item that NodeJob::seconds have cut off.
+inline constexpr char kOutOfTime[] = "the job's time has run out";
+
 // A volume, or the node's imported images.
 struct JobItem {
   std::string volume = {};  // "": the images
   std::string repository = {}, password = {};
-  std::string snapshot = {};     // to restore
+  std::string snapshot = {};     // to restore; to return if the volume still has `fingerprint`
   bool is_sparse = false;        // that snapshot has files with holes
-  std::string fingerprint = {};  // of the images in that snapshot
+  std::string fingerprint = {};  // of the data in that snapshot
   std::string trash_entry = {};  // to restore instead of a snapshot
   std::int64_t bytes = 0;        // of that data
   // Only for kExamine.
@@ -59,6 +62,7 @@ struct NodeJob {
   std::string tag = {};
   std::int64_t pause_seconds = 0, kib_per_second = 0;  // a rate of 0 is unlimited
   bool spares_trash = false;                           // A download fails before the trash would give way.
+  std::int64_t seconds = 0, memory_mib = 0;  // the limits of a kSave; 0: any time, and half of the memory
 };
 
 struct Progress {

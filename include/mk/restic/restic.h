@@ -22,6 +22,7 @@ struct Repository {
 struct Control {
   std::atomic<bool> stop = false;
   std::atomic<std::int64_t> done = 0, total = 0;  // bytes of the running backup or restore
+  std::atomic<std::int64_t> memory_max = 0;       // bytes for restic; 0: no limit
 };
 
 // Stops the threads of a task when that task ends or is cancelled.

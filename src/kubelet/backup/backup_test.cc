@@ -177,7 +177,7 @@ TEST_CASE("a staged copy follows no link, keeps holes and ends at its deadline")
   CHECK(fs::is_symlink(volume.staging + "/data/link"));
   struct stat info {};
   REQUIRE(::stat((volume.staging + "/data/sparse").c_str(), &info) == 0);
-  CHECK((copy.is_sparse() && info.st_size == (1 << 30) + 3 && info.st_blocks < 1000));
+  CHECK((info.st_size == (1 << 30) + 3 && info.st_blocks < 1000));
   CHECK(copy.finish(StagedCopy::Deadline::min()).error().is(Reason::kTimeout));
 }
 
@@ -190,6 +190,7 @@ TEST_CASE("backup hooks are read as Velero reads them") {
   using Words = std::vector<std::string>;
   CHECK(!hook("{}"));
   CHECK(!hook("{hook.backup.velero.io/command: x}", HookPhase::kPost));
+  CHECK(!hook(R"({pre.hook.backup.velero.io/command: '["/sbin/fsfreeze", "--freeze", "/db"]'})"));
   CHECK(hook("{hook.backup.velero.io/command: ls -l}")->command == Words{"ls -l"});
   CHECK(hook("{pre.hook.backup.velero.io/command: '[broken'}")->command == Words{"[broken"});
   const auto plain =
@@ -220,6 +221,10 @@ TEST_CASE("a staged copy keeps no path for each hard link, and fails beyond its 
   REQUIRE(copy.update().ok());
   CHECK(charged_memory(MemoryUse::kInventories) > kFiles * 50);
   CHECK(charged_memory(MemoryUse::kInventories) < kFiles * 300);
+
+  copy.set_memory_max(kFiles * 10);
+  CHECK(!copy.update().ok());
+  copy.set_memory_max(0);
 
   MemoryCharge others(MemoryUse::kInventories, "the backup");
   others.force(1 << 28);

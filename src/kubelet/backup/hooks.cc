@@ -5,7 +5,6 @@
 #include <boost/json/array.hpp>
 
 #include "mk/api/duration_parser.h"
-#include "mk/base/log.h"
 #include "mk/base/strings.h"
 #include "mk/base/utf8.h"
 #include "view/pod_view.h"
@@ -14,7 +13,6 @@
 namespace mk::kubelet {
 namespace {
 
-// A tenant's hook delays the backups of all other volumes.
 constexpr rt::Duration kHookTimeout = std::chrono::seconds(30), kHookTimeoutMax = std::chrono::hours(1);
 
 // A JSON list of strings, or else one word.
@@ -29,20 +27,6 @@ std::vector<std::string> hook_command(std::string_view text) {
   return out;
 }
 
-rt::Task<Result<void>> execute_hook(ContainerRuntime& runtime, std::string uid, BackupHook hook) {
-  const auto snapshot = co_await runtime.pod(uid);
-  const ContainerStatus* container = snapshot ? latest(*snapshot, hook.container) : nullptr;
-  if (container == nullptr || container->state != ContainerState::kRunning)
-    co_return Error(Reason::kNotFound, fmt::format("container \"{}\" is not running", hook.container));
-  if (hook.command.empty()) co_return Error(Reason::kInvalid, "its command is empty");
-  MK_CO_ASSIGN(const ExecResult result,
-               co_await runtime.exec_sync(container->id, hook.command, hook.timeout));
-  if (result.timed_out) co_return Error(Reason::kTimeout, "it timed out");
-  if (result.exit_code == 0) co_return ok();
-  co_return Error(Reason::kInternalError,
-                  fmt::format("exit code {}: {}", result.exit_code, utf8_tail(trim(result.err), 200)));
-}
-
 }  // namespace
 
 std::optional<BackupHook> backup_hook_of(const api::Object& pod, HookPhase phase) {
@@ -54,6 +38,10 @@ std::optional<BackupHook> backup_hook_of(const api::Object& pod, HookPhase phase
   if (command.empty()) return std::nullopt;
   BackupHook out{std::string(pod.annotation(prefix + "container")), hook_command(command), kHookTimeout,
                  pod.annotation(prefix + "on-error") == "Continue"};
+  if (!out.command.empty()) {
+    const std::string program = out.command.front().substr(out.command.front().rfind('/') + 1);
+    if (program == "fsfreeze" || program == "xfs_freeze") return std::nullopt;
+  }
   for (const auto container : corev1::Pod(pod).spec().containers())
     if (out.container.empty()) out.container = container.name();
   if (const auto timeout = api::parse_duration(pod.annotation(prefix + "timeout"), api::DurationSyntax::kGo);
@@ -62,16 +50,30 @@ std::optional<BackupHook> backup_hook_of(const api::Object& pod, HookPhase phase
   return out;
 }
 
-rt::Task<Result<void>> run_backup_hook(ContainerRuntime& runtime, api::Object pod, HookPhase phase) {
-  const auto hook = backup_hook_of(pod, phase);
-  if (!hook) co_return ok();
-  auto done = co_await execute_hook(runtime, std::string(pod.uid()), *hook);
-  if (done.ok()) co_return done;
-  Error error = std::move(done).error().wrap(fmt::format(
-      "the {} hook of pod {} failed", phase == HookPhase::kPre ? "pre" : "post", pod.key().str()));
-  if (!hook->may_fail) co_return error;
-  Log("kubelet").warn("a backup continues after a failed hook", "error", error.message());
-  co_return ok();
+bool can_freeze(corev1::Pod pod, const BackupHook& hook) {
+  for (const auto containers : {pod.spec().init_containers(), pod.spec().containers()}) {
+    for (const auto container : containers) {
+      if (container.name() != hook.container) continue;
+      if (container.security_context().privileged().value_or(false)) return true;
+      for (const std::string_view added : container.security_context().capabilities().add())
+        if (to_lower(added).ends_with("sys_admin") || to_lower(added) == "all") return true;
+    }
+  }
+  return false;
+}
+
+rt::Task<Result<void>> execute_hook(ContainerRuntime& runtime, std::string pod_uid, BackupHook hook) {
+  const auto snapshot = co_await runtime.pod(pod_uid);
+  const ContainerStatus* container = snapshot ? latest(*snapshot, hook.container) : nullptr;
+  if (container == nullptr || container->state != ContainerState::kRunning)
+    co_return Error(Reason::kNotFound, fmt::format("container \"{}\" is not running", hook.container));
+  if (hook.command.empty()) co_return Error(Reason::kInvalid, "its command is empty");
+  MK_CO_ASSIGN(const ExecResult result,
+               co_await runtime.exec_sync(container->id, hook.command, hook.timeout));
+  if (result.timed_out) co_return Error(Reason::kTimeout, "it timed out");
+  if (result.exit_code == 0) co_return ok();
+  co_return Error(Reason::kInternalError,
+                  fmt::format("exit code {}: {}", result.exit_code, utf8_tail(trim(result.err), 200)));
 }
 
 }  // namespace mk::kubelet

@@ -20,9 +20,14 @@ struct BackupHook {
 
 enum class HookPhase { kPre, kPost };
 
+// A hook that only runs fsfreeze counts as none. It would block the backup and the store, and the pause gives
+// the same instant.
 std::optional<BackupHook> backup_hook_of(const api::Object& pod, HookPhase phase);
 
-// Runs the pod's hook, if it has one. A failure that the hook permits is logged.
-rt::Task<Result<void>> run_backup_hook(ContainerRuntime& runtime, api::Object pod, HookPhase phase);
+// The hook's container has the capability to freeze a file system.
+bool can_freeze(api::corev1::Pod pod, const BackupHook& hook);
+
+// Cancelling it ends the command.
+rt::Task<Result<void>> execute_hook(ContainerRuntime& runtime, std::string pod_uid, BackupHook hook);
 
 }  // namespace mk::kubelet

@@ -1,6 +1,7 @@
 #include "backup/job.h"
 
 #include <fmt/core.h>
+#include <unistd.h>
 
 #include <algorithm>
 
@@ -14,6 +15,27 @@ namespace mk::kubelet {
 std::mutex& VolumeJob::mutex() {
   static std::mutex one;
   return one;
+}
+
+void VolumeJob::apply_limits() {
+  if (request.action != restic::NodeJob::Action::kSave) return;
+  if (request.seconds > 0) deadline = context.clock.mono() + std::chrono::seconds(request.seconds);
+  const std::int64_t memory = std::int64_t{::sysconf(_SC_PHYS_PAGES)} * ::sysconf(_SC_PAGESIZE);
+  control.get()->memory_max = request.memory_mib > 0 ? request.memory_mib << 20 : memory / 2;
+}
+
+Result<void> VolumeJob::check_time() const {
+  if (context.clock.mono() < deadline) return ok();
+  control.get()->stop = true;
+  return Error(Reason::kTimeout, restic::kOutOfTime);
+}
+
+rt::Task<Result<void>> VolumeJob::report(restic::Outcome outcome) const {
+  // The steps know only that they were stopped.
+  for (std::string* text : {&outcome.error, &outcome.inconsistency})
+    if (!text->empty() && !check_time().ok() && text->find(restic::kOutOfTime) == std::string::npos)
+      *text = fmt::format("{}: {}", restic::kOutOfTime, *text);
+  return channel.send(std::move(outcome));
 }
 
 rt::Task<Result<restic::Restic>> VolumeJob::open(restic::JobItem item) {
@@ -65,6 +87,19 @@ std::vector<api::Object> VolumeJob::users(const api::Object& volume) const {
     if (api::volume::uses_volume(worker->pod(), volume) && worker->holds_volume(volume.name()))
       out.push_back(worker->pod());
   return out;
+}
+
+std::string VolumeJob::mount_of(const api::Object& volume) const {
+  const auto claim = corev1::PersistentVolume(volume).spec().claim_ref();
+  for (const PodWorker* worker : pods.workers()) {
+    const api::Object& pod = worker->pod();
+    if (pod.ns() != claim.ns() || !worker->has_volumes()) continue;
+    for (const auto each : corev1::Pod(pod).spec().volumes())
+      if (std::string place = worker->place_of(std::string(each.name()));
+          !place.empty() && api::volume::claim_of_volume(pod.name(), each) == claim.name())
+        return place;
+  }
+  return "";
 }
 
 }  // namespace mk::kubelet

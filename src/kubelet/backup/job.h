@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "backup/pod_hooks.h"
 #include "backup/rest_relay.h"
 #include "backup/scratch.h"
 #include "context/context.h"
@@ -20,12 +21,18 @@ struct VolumeJob {
   const restic::NodeJob request;
   restic::JobChannel& channel;
   const RestRelay& relay;
+  PodHooks& hooks;
   const BackupScratch scratch{context.options.data_dir};
   const restic::ControlScope control = {};
   std::string current = {};  // the volume whose progress is reported
   std::vector<std::shared_ptr<void>> holds = {};
   std::map<dev_t, std::int64_t> planned_bytes = {};  // of the items that were examined
+  rt::MonoTime deadline = rt::MonoTime::max();
 
+  void apply_limits();
+  // After the deadline, this fails and stops the job's steps.
+  Result<void> check_time() const;
+  rt::Task<Result<void>> report(restic::Outcome outcome) const;
   rt::Task<Result<restic::Restic>> open(restic::JobItem item);
   // The PersistentVolume as the API has it now. A server's word is not enough to choose a path on this node.
   rt::Task<Result<api::Object>> volume(std::string name) const;
@@ -35,6 +42,8 @@ struct VolumeJob {
   rt::Task<Result<void>> hold(api::Object volume);
   // The pods that have mounted the volume.
   std::vector<api::Object> users(const api::Object& volume) const;
+  // Where one of them has it; "" if none has.
+  std::string mount_of(const api::Object& volume) const;
 
   // Runs blocking work that returns a Result. The steps of a cancelled job end before those of the next one
   // begin.

@@ -1,18 +1,23 @@
+#include <fcntl.h>
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <map>
 #include <set>
 
-#include "backup/hooks.h"
 #include "backup/job.h"
 #include "backup/pause.h"
 #include "backup/room.h"
 #include "backup/staged_copy.h"
+#include "backup/survey.h"
 #include "mk/api/mirror.h"
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/host/digest.h"
+#include "mk/host/fs.h"
 #include "mk/runtime/cgroups.h"
 #include "view/resources.h"
 #include "volumes/local_directory.h"
@@ -23,15 +28,25 @@ namespace {
 
 constexpr auto kChangeSlack = std::chrono::seconds(2), kQuickRound = std::chrono::seconds(1);
 constexpr int kRoundsMax = 4;
+// restic reads a hole like data. Few machines do that faster than this.
+constexpr std::int64_t kHoleBytesPerSecond = std::int64_t{256} << 20,
+                       kHoleBytesAllowed = std::int64_t{64} << 30;
 
 struct Capture {
   restic::JobItem item;
   api::Object volume;
   restic::Outcome outcome;
-  std::shared_ptr<StagedCopy> copy = nullptr;  // nullptr: there is no data, or the backup has failed
+  std::string mount = {};                      // a pod's mount of a volume that has no directory on this node
+  std::shared_ptr<UniqueFd> source = nullptr;  // nullptr: there is no data, or the backup has failed
+  std::shared_ptr<StagedCopy> copy = nullptr;  // nullptr: the same, or other machines may write to the volume
+  std::string fingerprint = {};                // of the base
+  bool may_reuse = false;                      // Every change alters the fingerprint.
+
+  bool is_unchanged() const { return may_reuse && !item.snapshot.empty() && item.fingerprint == fingerprint; }
 
   void fail(const Error& error) {
     outcome = {item.volume, error.message()};
+    source = nullptr;
     copy = nullptr;
   }
 };
@@ -70,28 +85,79 @@ std::vector<CaptureGroup> group_by_pods(const VolumeJob& job, std::vector<Captur
   return groups;
 }
 
-// The result is nullptr for a volume that no pod has used yet.
-rt::Task<Result<std::shared_ptr<StagedCopy>>> begin_capture(VolumeJob& job, api::Object volume) {
-  const bool is_unused = job.request.action == restic::NodeJob::Action::kSaveUnused;
+// A volume that no pod has used yet gets no source.
+rt::Task<Result<void>> open_source(VolumeJob& job, Capture& capture) {
+  const api::Object& volume = capture.volume;
   const bool is_new = !volume.label(api::volume::kLocalPathNode).empty() &&
                       volume.annotation(api::volume::kLocalPathData).empty();
-  return job.step([directory = LocalDirectory(job.context.options, volume), name = std::string(volume.name()),
-                   is_new, is_unused, is_mirrored = api::mirror::record_of(volume).has_value(),
-                   scratch = job.scratch, options = job.context.options,
-                   control = job.control.get()]() -> Result<std::shared_ptr<StagedCopy>> {
-    if (!directory.has_data() && is_new) return std::shared_ptr<StagedCopy>();
+  const auto open = [directory = LocalDirectory(job.context.options, volume), is_new, mount = capture.mount,
+                     is_mirrored = api::mirror::record_of(volume).has_value()]() -> Result<UniqueFd> {
+    if (!mount.empty()) {
+      UniqueFd opened(sys::open(mount, O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+      if (!opened) return sys_error("open", mount);
+      // The pod may have ended, and its empty mount point must not pass for the volume.
+      if (!is_mounted_at(mount)) return Error(Reason::kNotFound, "it is not mounted at " + mount);
+      return opened;
+    }
+    if (!directory.has_data() && is_new) return UniqueFd();
     if (is_mirrored ? !file_exists(directory.path()) : !directory.has_data())
       return Error(Reason::kNotFound, "its directory " + directory.path() + " is missing or empty");
-    MK_ASSIGN(const UniqueFd parent, directory.open_parent(false));
-    MK_ASSIGN(UniqueFd source, directory.open_directory());
+    return directory.open_directory();
+  };
+  // A file server may hang. That must not happen in a step, for which all later jobs would wait.
+  MK_CO_ASSIGN(UniqueFd source,
+               co_await (capture.mount.empty() ? job.step(open) : job.context.pool.run(open)));
+  if (source) capture.source = std::make_shared<UniqueFd>(std::move(source));
+  co_return ok();
+}
+
+rt::Task<Result<std::shared_ptr<StagedCopy>>> begin_copy(VolumeJob& job, const Capture& capture) {
+  const bool is_unused = job.request.action == restic::NodeJob::Action::kSaveUnused;
+  return job.step([directory = LocalDirectory(job.context.options, capture.volume),
+                   name = capture.item.volume, is_unused, is_mounted = !capture.mount.empty(),
+                   source = capture.source, scratch = job.scratch, options = job.context.options,
+                   control = job.control.get()]() -> Result<std::shared_ptr<StagedCopy>> {
+    MK_ASSIGN(const UniqueFd parent, is_mounted ? UniqueFd(sys::open(scratch.root(), O_PATH | O_CLOEXEC))
+                                                : directory.open_parent(false));
     MK_ASSIGN(std::string staging, scratch.create(BackupScratch::Kind::kStaging, name, parent.get()));
-    auto copy = std::make_shared<StagedCopy>(std::move(source), std::move(staging), control->stop,
-                                             is_unused ? std::chrono::seconds(0) : kChangeSlack);
+    auto copy =
+        std::make_shared<StagedCopy>(UniqueFd(::fcntl(source->get(), F_DUPFD_CLOEXEC, 0)), std::move(staging),
+                                     control->stop, is_unused ? std::chrono::seconds(0) : kChangeSlack);
     copy->set_reserve(room_at(options, copy->staging()).trash_reserve);
+    copy->set_memory_max(static_cast<std::size_t>(control->memory_max));
     MK_TRY(copy->begin());
     if (!restic::can_confine()) copy->copy_all();
     return copy;
   });
+}
+
+rt::Task<Result<Survey>> survey_source(VolumeJob& job, const Capture& capture) {
+  return job.context.pool.run([source = capture.source] { return survey_tree(source->get()); });
+}
+
+// The survey follows the copy's begin, so the copy notices each change that the survey has missed.
+rt::Task<Result<void>> begin_capture(VolumeJob& job, Capture& capture) {
+  MK_CO_TRY(co_await open_source(job, capture));
+  if (!capture.source) co_return ok();
+  const bool is_reliable =
+      co_await job.context.pool.run([source = capture.source] { return has_reliable_ctimes(source->get()); });
+  if (is_reliable || capture.mount.empty()) {
+    MK_CO_ASSIGN(capture.copy, co_await begin_copy(job, capture));
+    capture.may_reuse = is_reliable && capture.copy->uses_placeholders();
+  } else if (!restic::can_confine()) {
+    co_return Error(Reason::kInvalid, "a volume with this file system needs Linux 5.10 for its backup");
+  }
+  MK_CO_ASSIGN(const Survey survey, co_await survey_source(job, capture));
+  capture.fingerprint = survey.fingerprint;
+  capture.outcome.is_sparse = survey.hole_bytes > 0;
+  if (const std::int64_t seconds = job.request.seconds;
+      seconds > 0 && !capture.is_unchanged() &&
+      survey.hole_bytes > std::max(kHoleBytesAllowed, seconds * kHoleBytesPerSecond))
+    co_return Error(Reason::kInvalid,
+                    fmt::format("its sparse files have {} GiB of holes, which restic cannot read in the {} s "
+                                "that its namespace has (--backup-namespace-seconds)",
+                                survey.hole_bytes >> 30, seconds));
+  co_return ok();
 }
 
 void take_snapshot(restic::Outcome& outcome, const restic::Saved& saved) {
@@ -102,18 +168,29 @@ void take_snapshot(restic::Outcome& outcome, const restic::Saved& saved) {
 }
 
 rt::Task<Result<void>> save_live(VolumeJob& job, Capture& capture) {
+  if (capture.is_unchanged()) {
+    capture.outcome.snapshot = capture.outcome.base = capture.item.snapshot;
+    capture.outcome.bytes = capture.item.bytes;
+    co_return ok();
+  }
   MK_CO_ASSIGN(const restic::Restic program, co_await job.open(capture.item));
   restic::BackupRequest request{
       job.scratch.view(), {"data"}, job.context.options.node_name,
-      {job.request.tag},  {},       {capture.copy->source(), job.scratch.view() + "/data"}};
+      {job.request.tag},  {},       {capture.source->get(), job.scratch.view() + "/data"}};
   // A write to a mapped page that is already dirty changes no time, so the last pass of a move reads every
   // file.
   if (job.request.action == restic::NodeJob::Action::kSaveUnused) request.flags = {"--force"};
-  MK_CO_ASSIGN(const restic::Saved saved, co_await job.step([program, request, open = capture.copy] {
+  MK_CO_ASSIGN(const restic::Saved saved, co_await job.step([program, request, open = capture.source] {
     return program.backup(request);
   }));
   take_snapshot(capture.outcome, saved);
   capture.outcome.base = saved.snapshot;
+  if (capture.copy) co_return ok();
+  // The server's clock sets the ctimes, so only a comparison shows a change.
+  MK_CO_ASSIGN(const Survey after, co_await survey_source(job, capture));
+  if (after.fingerprint != capture.fingerprint)
+    capture.outcome.inconsistency =
+        "it has changed while it was read, and mk cannot pause the other clients of its server";
   co_return ok();
 }
 
@@ -217,41 +294,60 @@ rt::Task<Result<void>> make_consistent(VolumeJob& job, CaptureGroup group) {
 rt::Task<Result<void>> capture_group(VolumeJob& job, CaptureGroup group) {
   for (Capture* capture : group) {
     job.current = capture->item.volume;
-    auto copy = co_await begin_capture(job, capture->volume);
-    copy.ok() ? (void)(capture->copy = *copy) : capture->fail(copy.error());
+    if (const auto begun = co_await begin_capture(job, *capture); !begun.ok()) capture->fail(begun.error());
   }
   for (Capture* capture : group) {
-    if (!capture->copy || !restic::can_confine()) continue;
+    if (!capture->source || !restic::can_confine()) continue;
     if (const auto saved = co_await save_live(job, *capture); !saved.ok()) capture->fail(saved.error());
   }
   std::erase_if(group, [](const Capture* each) { return !each->copy; });
   co_return group.empty() ? ok() : co_await make_consistent(job, group);
 }
 
-rt::Task<Result<void>> save_group(VolumeJob& job, CaptureGroup group) {
-  ContainerRuntime& runtime = *job.context.runtime.containers;
+// Returns why the snapshots are not of one instant.
+rt::Task<std::vector<std::string>> capture_between_hooks(VolumeJob& job, CaptureGroup group) {
   std::vector<std::string> problems;
   const auto note = [&problems](const Result<void>& result) {
     if (!result.ok()) problems.push_back(result.error().message());
   };
-  const auto pods = running_users(job, group);
-  for (const auto& [uid, pod] : pods) note(co_await run_backup_hook(runtime, pod, HookPhase::kPre));
-  note(co_await capture_group(job, group));
-  for (const auto& [uid, pod] : pods) note(co_await run_backup_hook(runtime, pod, HookPhase::kPost));
+  std::vector<std::unique_ptr<PodHooks::Pair>> hooks;
+  for (const auto& [uid, pod] : running_users(job, group)) {
+    const PodWorker* worker = job.pods.by_uid(uid);
+    if (worker == nullptr || !job.check_time().ok()) continue;
+    hooks.push_back(job.hooks.begin(*worker));
+    note(co_await hooks.back()->wait(HookPhase::kPre, job.context.clock, job.deadline));
+  }
+  if (const auto in_time = job.check_time(); in_time.ok())
+    note(co_await capture_group(job, group));
+  else
+    for (Capture* capture : group)
+      capture->fail(problems.empty() ? in_time.error() : Error(Reason::kTimeout, problems.back()));
+  for (const auto& each : hooks) {
+    each->release();
+    note(co_await each->wait(HookPhase::kPost, job.context.clock, job.deadline));
+  }
+  co_return problems;
+}
+
+rt::Task<Result<void>> save_group(VolumeJob& job, CaptureGroup group) {
+  std::vector<std::string> problems = co_await capture_between_hooks(job, group);
   // A restore passes over such a snapshot, and must do so for all volumes of a pod.
   for (const Capture* capture : group)
     if (problems.empty() && !capture->outcome.inconsistency.empty())
       problems.push_back(capture->outcome.inconsistency);
   for (Capture* capture : group) {
     restic::Outcome& outcome = capture->outcome;
-    if (capture->copy) {
-      outcome.is_sparse = capture->copy->is_sparse();
-      if (!problems.empty())
-        (outcome.snapshot.empty() ? outcome.error : outcome.inconsistency) = join(problems, "; ");
-    }
+    if (capture->source && !problems.empty())
+      (outcome.snapshot.empty() ? outcome.error : outcome.inconsistency) = join(problems, "; ");
+    else if (capture->copy && capture->may_reuse && !capture->copy->differs() &&
+             outcome.snapshot == outcome.base)
+      outcome.fingerprint = capture->fingerprint;
+    capture->source = nullptr;
     capture->copy = nullptr;
-    MK_CO_TRY(co_await job.channel.send(outcome));
-    MK_CO_TRY(co_await job.step([scratch = job.scratch, name = capture->item.volume] {
+    MK_CO_TRY(co_await job.report(outcome));
+    // This is no step, because it must also follow the deadline.
+    MK_CO_TRY(co_await job.context.pool.run([scratch = job.scratch, name = capture->item.volume] {
+      const std::lock_guard lock(VolumeJob::mutex());
       return scratch.remove(BackupScratch::Kind::kStaging, name);
     }));
   }
@@ -267,16 +363,19 @@ rt::Task<Result<void>> save_volumes(VolumeJob& job, std::vector<restic::JobItem>
   for (const restic::JobItem& item : items) {
     restic::Outcome outcome{item.volume};
     const auto volume = co_await job.volume(item.volume);
+    const bool is_external = volume.ok() && api::volume::is_external(*volume);
+    std::string mount = is_external ? job.mount_of(*volume) : "";
     if (!volume.ok())
       outcome.error = volume.error().message();
-    else if (!job.is_own(*volume))
-      outcome.error = "the volume is not on this node";
+    else if (mount.empty() && !job.is_own(*volume))
+      outcome.error =
+          is_external ? "no pod on the node mounts it any more" : "the volume is not on this node";
     else if (const auto held = co_await job.hold(*volume); !held.ok())
       outcome.error = held.error().message();
     else if (job.request.action == restic::NodeJob::Action::kSaveUnused)
       for (const api::Object& pod : job.users(*volume)) outcome.users.emplace_back(pod.uid());
     if (outcome.error.empty() && outcome.users.empty())
-      captures.push_back({item, *volume, std::move(outcome)});
+      captures.push_back({item, *volume, std::move(outcome), std::move(mount)});
     else
       MK_CO_TRY(co_await job.channel.send(std::move(outcome)));
   }

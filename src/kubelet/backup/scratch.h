@@ -19,6 +19,7 @@ class BackupScratch {
   std::string cache() const { return root_ + "/cache"; }
   std::string view() const { return root_ + "/view"; }  // has the mount point "data"
   std::string pause_record() const { return root_ + "/paused"; }
+  std::string owed_hooks() const { return root_ + "/hooks"; }
   std::string restored_images() const { return root_ + "/images"; }
 
   // Creates the directory in `parent` unless it is on record, and returns its path.

@@ -74,9 +74,17 @@ struct StagedCopy::Listing {
   MemoryCharge memory = new_charge();
 };
 
+Result<void> StagedCopy::resize(MemoryCharge& charge, std::size_t bytes) const {
+  const bool grows = bytes > charge.bytes();
+  MK_TRY(charge.resize(bytes));
+  if (grows && memory_max_ > 0 && charge.account_bytes() > memory_max_)
+    return Error(Reason::kTooManyRequests, "the list of its files needs more than --backup-memory");
+  return ok();
+}
+
 // Unlike names_in(), this reports an error, which must not pass for an empty directory.
 Result<StagedCopy::Listing> StagedCopy::list_directory(const std::string& directory,
-                                                       const std::string& shown) {
+                                                       const std::string& shown) const {
   if (std::ranges::count(shown, '/') > kStagedDepthMax)
     return Error(Reason::kInvalid, "the volume's directories are more than 256 levels deep");
   Listing out;
@@ -84,7 +92,7 @@ Result<StagedCopy::Listing> StagedCopy::list_directory(const std::string& direct
   for (std::filesystem::directory_iterator each(c_string(directory), failed), end; !failed && each != end;
        each.increment(failed)) {
     out.names.push_back(each->path().filename());
-    MK_TRY(out.memory.resize(out.memory.bytes() + kStagedNodeBytes + out.names.back().size()));
+    MK_TRY(resize(out.memory, out.memory.bytes() + kStagedNodeBytes + out.names.back().size()));
   }
   if (failed && failed != std::errc::no_such_file_or_directory)
     return Error(Reason::kInternalError, "list " + shown + ": " + failed.message());
@@ -105,7 +113,7 @@ Result<void> StagedCopy::check_progress() {
   if (std::chrono::steady_clock::now() > deadline_)
     return Error(Reason::kTimeout, "the last changes took longer to copy than --backup-pause-seconds");
   const std::size_t hashes = directories_.size() + next_directories_.size() + placeholders_.size();
-  return memory_.resize(hashes * kStagedHashBytes + linked_bytes_);
+  return resize(memory_, hashes * kStagedHashBytes + linked_bytes_);
 }
 
 std::string StagedCopy::first_link(const Entry& entry) {
@@ -162,7 +170,6 @@ Result<bool> StagedCopy::scan(int directory, const std::string& path, bool touch
                 below ? scan(below.get(), path + "/" + name, touches) : Result<bool>(true));
       found = found || has_changes;
     } else {
-      is_sparse_ = is_sparse_ || (S_ISREG(info.st_mode) && info.st_size - info.st_blocks * 512 >= 4096);
       found = found || has_changed(info);
       const timespec same[] = {info.st_atim, {0, UTIME_OMIT}};
       if (touches && has_changed(info)) sys::utimensat(directory, name, same);

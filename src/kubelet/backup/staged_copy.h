@@ -32,12 +32,12 @@ class StagedCopy {
              std::chrono::nanoseconds slack)
       : source_(std::move(source)), staging_(std::move(staging)), stop_(stop), slack_(slack) {}
 
-  int source() const { return source_.get(); }
   const std::string& staging() const { return staging_; }
-  bool is_sparse() const { return is_sparse_; }
 
   // The disk keeps this much free, and at least a sixteenth.
   void set_reserve(std::int64_t bytes) { reserve_ = bytes; }
+  // For the lists of names of all copies together.
+  void set_memory_max(std::size_t bytes) { memory_max_ = bytes; }
   Result<void> begin();
   // Has anything changed since begin()? This also renews the ctime of each changed file: writes through a
   // memory mapping may not have, and restic would not read the file at the next backup.
@@ -62,7 +62,8 @@ class StagedCopy {
 
   Result<Time> kernel_time() const;
   static MemoryCharge new_charge() { return {MemoryUse::kInventories, "the backup"}; }
-  static Result<Listing> list_directory(const std::string& directory, const std::string& shown);
+  Result<void> resize(MemoryCharge& charge, std::size_t bytes) const;
+  Result<Listing> list_directory(const std::string& directory, const std::string& shown) const;
   Result<void> check_progress();
   // Returns the entry's own path if this round has not seen its file before.
   std::string first_link(const Entry& entry);
@@ -82,8 +83,9 @@ class StagedCopy {
   Deadline deadline_ = Deadline::max();
   dev_t device_ = 0;
   std::int64_t reserve_ = 0;
-  std::int64_t space_ = 0;  // the bytes that may still be written
-  bool is_sparse_ = false, uses_placeholders_ = true, is_first_round_ = true, differs_ = false;
+  std::size_t memory_max_ = 0;  // 0: no limit of its own
+  std::int64_t space_ = 0;      // the bytes that may still be written
+  bool uses_placeholders_ = true, is_first_round_ = true, differs_ = false;
   // Hashes of the directories' paths and inodes. The files of a renamed directory keep their ctime.
   std::unordered_set<std::size_t> directories_, next_directories_;
   std::unordered_set<std::size_t> placeholders_;  // hashes of paths

@@ -88,7 +88,7 @@ rt::Task<Result<void>> run_items(VolumeJob& job) {
     restic::Outcome outcome{item.volume};
     if (const auto done = co_await run_item(job, item, outcome); !done.ok())
       outcome = {item.volume, done.error().message()};
-    MK_CO_TRY(co_await job.channel.send(std::move(outcome)));
+    MK_CO_TRY(co_await job.report(std::move(outcome)));
   }
   co_return co_await save_volumes(job, std::move(to_save));
 }
@@ -102,6 +102,7 @@ rt::Task<> report_progress(VolumeJob& job) {
   const restic::Control& control = *job.control.get();
   do {
     co_await job.context.clock.sleep_for(std::chrono::seconds(1));
+    (void)job.check_time();
   } while ((co_await job.channel.send(restic::Progress{job.current, control.done, control.total})).ok());
 }
 
@@ -170,7 +171,8 @@ rt::Task<Result<void>> VolumeJobs::serve(std::shared_ptr<net::Exchange> exchange
       !started.ok()) {
     (void)co_await channel->send(restic::JobEnd{started.error().message()});
   } else {
-    VolumeJob job{context_, pods_, std::move(*request), *channel, *relay_};
+    VolumeJob job{context_, pods_, std::move(*request), *channel, *relay_, hooks_};
+    job.apply_limits();
     co_await first_of(first_of(work_on_job(job), report_progress(job)),
                       first_of(read_responses(*channel, *relay_), wait_for_successor(number)));
   }

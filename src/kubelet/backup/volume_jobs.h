@@ -2,6 +2,7 @@
 
 #include <memory>
 
+#include "backup/pod_hooks.h"
 #include "backup/rest_relay.h"
 #include "context/context.h"
 #include "mk/rt/event.h"
@@ -20,6 +21,7 @@ class VolumeJobs {
   rt::Task<Result<void>> serve(std::shared_ptr<net::Exchange> exchange);
   // After the tasks of serve() have ended.
   rt::Task<> stop();
+  PodHooks& hooks() { return hooks_; }
 
  private:
   rt::Task<> wait_for_successor(std::uint64_t number);
@@ -27,6 +29,7 @@ class VolumeJobs {
 
   Context& context_;
   const PodManager& pods_;
+  PodHooks hooks_{context_};
   std::uint64_t newest_ = 0;
   bool is_running_ = false;
   rt::Event changed_;

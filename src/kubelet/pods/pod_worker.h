@@ -81,6 +81,7 @@ class PodWorker {
   bool holds_volume(std::string_view name) const {
     return !unmounted() && (stage_ == PodStage::kAdopting || snapshot_ || volumes_.has_persistent(name));
   }
+  std::string place_of(const std::string& volume) const { return volumes_.place(volume); }
   const PodPaths& paths() const { return volumes_.paths(); }
   rt::Task<std::vector<VolumeReport>> volume_usage() const { return volumes_.usage(pod()); }
   // The pod with the resources that the node has granted it, which a pending resize would change.

@@ -7,15 +7,15 @@ import shutil
 import stat
 import urllib.parse
 
-from lab import fixture, programs
+from lab import fixture
 from lab.backups import CLAIMS, VOLUMES, BackupCase, fill_with_odd_files, newest_restic, outside_trash, shell_with_service, tree
 from lab.client import Client, Credentials
 from lab.cluster import tail
 from lab.fixture import long, pod
-from lab.host import run
 from lab.manual import DOCS, section_blocks, shell
 from lab.seaweed import ACCESS_KEY, BUCKET, HTTPS_PORT, SECRET_KEY, Seaweed
 from lab.servers import MAPS
+from lab.sftp import SftpServer
 from lab.wait import eventually
 
 
@@ -259,7 +259,7 @@ class Claims(BackupCase):
                 "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}, "storageClassName": "",
                 "volumeName": name}})
             eventually(lambda: cluster.api.get(f"{VOLUMES}/{name}")["status"]["phase"] == "Bound")
-        self.assertIn("only local-path and mirrored volumes", self.back_up(cluster, 1)["share"]["error"])
+        self.assertIn("needs the annotation mk.io/backup=true", self.back_up(cluster, 1)["share"]["error"])
         (path / "file").unlink()
         self.assertIn("missing or empty", self.back_up(cluster, 1)["photos"]["error"])
         shell(cluster, f"mk backup restore --node {cluster.host.name}")
@@ -363,18 +363,8 @@ class RemoteDestinations(BackupCase):
     def test_sftp(self):
         nas = fixture.lab.host("nas")
         self.addCleanup(nas.end)
-        folder = pathlib.Path(nas.folder)
-        for name in ("host", "client"):
-            run("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", str(folder / name))
-        (folder / "sshd_config").write_text(f"Port 2222\nHostKey {folder}/host\nAuthorizedKeysFile {folder}/client.pub\n"
-                                            "StrictModes no\nUsePAM yes\nSubsystem sftp internal-sftp\n")
-        (folder / "known").write_text(f"[{nas.address}]:2222 " + (folder / "host.pub").read_text())
-        (folder / "ssh_config").write_text(f"IdentityFile {folder}/client\nUserKnownHostsFile {folder}/known\n")
-        nas.run("mkdir", "/run/sshd")
-        nas.start(str(folder / "log"), programs.need("sshd"), "-D", "-e", "-f", str(folder / "sshd_config"))
-        eventually(lambda: "listening" in tail(folder / "log"))
-        self.round_trip(self.site(f"sftp://root@{nas.address}:2222{folder}/my backups", backup_retention=1,
-                                  backup_ssh_config=str(folder / "ssh_config")))
+        server = SftpServer(nas)
+        self.round_trip(self.site(server.url + "/my backups", backup_retention=1, backup_ssh_config=server.ssh_config))
 
 
 @long

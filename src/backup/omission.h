@@ -1,0 +1,39 @@
+#pragma once
+
+#include <array>
+#include <string>
+#include <string_view>
+
+namespace mk::backup {
+
+// A volume that has no entry in a backup.
+struct Omission {
+  enum class Kind {
+    kNotIncluded,  // Nobody has decided yet, so this is a finding.
+    kOptedOut,
+    kEmpty,
+  };
+  Kind kind = Kind::kNotIncluded;
+  std::string volume = {}, uid = {}, ns = {}, claim = {};
+  std::string reason = {};
+  std::string command = {};  // that includes or excludes the volume
+
+  std::string subject() const {
+    return claim.empty() ? "volume " + volume : "volume claim " + ns + "/" + claim;
+  }
+
+  friend constexpr std::array<std::string_view, 3> names_of(Kind /*kind*/) {
+    return {"NotIncluded", "OptedOut", "Empty"};
+  }
+  static void fields(auto&& field) {
+    field("kind", &Omission::kind);
+    field("volume", &Omission::volume);
+    field("uid", &Omission::uid);
+    field("namespace", &Omission::ns);
+    field("claim", &Omission::claim);
+    field("reason", &Omission::reason);
+    field("command", &Omission::command);
+  }
+};
+
+}  // namespace mk::backup
