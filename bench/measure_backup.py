@@ -1,6 +1,7 @@
 """Backups and restores of 1 GB in 10,000 files and of 10 GB in 100,000, beside restic alone, with the memory of a small machine.
 
-MK_BACKUP_FILES and MK_BACKUP_FILE_BYTES select other sizes.
+MK_BACKUP_FILES and MK_BACKUP_FILE_BYTES select other sizes. The fixed costs of a run are measured first, and with an empty
+MK_BACKUP_FILES alone.
 """
 
 import contextlib
@@ -18,6 +19,7 @@ from small_machine import PeakMemory, SmallMachine
 # The laboratory has no type annotations.
 backups: Any = importlib.import_module("lab.backups")
 clusters: Any = importlib.import_module("cluster")
+sftp: Any = importlib.import_module("lab.sftp")
 FILE_BYTES = int(os.environ.get("MK_BACKUP_FILE_BYTES", "100000"))
 FILES_PER_DIRECTORY = 100
 MEMORY = (512 - 128) << 20  # the rest is for the kernel, the system's services and the programs' code
@@ -30,12 +32,62 @@ class Cost(NamedTuple):
 
 
 def run(bench: Any) -> None:
+    for fixed_cost in (measure_unchanged_volumes, count_logins):
+        fixed_cost(bench)
+        bench.lab.end_hosts()
     for files in os.environ.get("MK_BACKUP_FILES", "1000" if bench.quick else "10000 100000").split():
         with scratch_disk(pathlib.Path(bench.lab.folder, f"backup-{files}"), run_here) as folder:
             site = Site(bench, int(files), folder)
             site.fill()
             measure(site)
             bench.lab.end_hosts()
+
+
+def start_site(bench: Any, flags: list[str]) -> tuple[Any, SmallMachine]:
+    cluster = clusters.Cluster(bench.lab, "backup", flags=["--backup-schedule-cron=", *flags])
+    machine = SmallMachine(cluster.host.cgroup, MEMORY)
+    cluster.server = cluster.host.start(cluster.log, *machine.enter(*cluster.server_words()))
+    cluster.wait_started().api.close()  # that connection has a short timeout
+    cluster.wait_ready(cluster.host.name)
+    clusters.import_image(cluster, bench.image)
+    return cluster, machine
+
+
+def back_up(cluster: Any) -> None:
+    cluster.host.run(cluster.mk, "backup", "now", "--data-dir", cluster.data, "--config", "/nonexistent", timeout=3600)
+
+
+def measure_unchanged_volumes(bench: Any) -> None:
+    count = 5 if bench.quick else 50
+    destination = pathlib.Path(bench.lab.folder, "backup-unchanged")
+    destination.mkdir()
+    (destination / ".mk-backup").touch()
+    cluster, machine = start_site(bench, ["--backup-destination", str(destination)])
+    case, claims = backups.BackupCase(), [f"claim-{number}" for number in range(count)]
+    for first in range(0, count, 5):
+        case.run_app(cluster, f"app-{first}", claims=claims[first:first + 5])
+    for claim in claims:
+        (case.path(cluster, claim) / "file").write_text(claim)
+    time.sleep(3)  # a file that has just changed counts as being written
+    back_up(cluster)
+    for _ in range(bench.runs):
+        used = machine.processor_seconds()
+        back_up(cluster)
+        bench.report.add(f"backup of {count} unchanged volumes, processor", "s", machine.processor_seconds() - used)
+
+
+def count_logins(bench: Any) -> None:
+    server = sftp.SftpServer(bench.lab.host("nas"))
+    cluster, _ = start_site(bench, ["--backup-destination", server.url + "/backups", "--backup-ssh-config", server.ssh_config])
+    case = backups.BackupCase()
+    for name, node in (("near", cluster.host.name), ("far", cluster.join().host.name)):
+        case.run_app(cluster, name, node)
+        (case.path(cluster, name) / "file").write_text(name)
+    time.sleep(3)
+    back_up(cluster)
+    before = server.logins()
+    back_up(cluster)
+    bench.report.add("backup of a server and an agent without a change: logins to SFTP", "", server.logins() - before)
 
 
 def run_here(*words: object) -> None:
@@ -64,14 +116,9 @@ class Site:
         self.alone = folder.with_name(f"restic-{files}")  # for what restic alone writes
         (self.folder / "mk").mkdir()
         (self.folder / "mk/.mk-backup").touch()
-        flags = ["--backup-destination", str(self.folder / "mk"), "--backup-schedule-cron=",
-                 "--default-local-storage-path", str(folder / "storage")]
-        cluster = self.cluster = clusters.Cluster(bench.lab, "backup", flags=flags)
-        self.machine = SmallMachine(cluster.host.cgroup, MEMORY)
-        cluster.server = cluster.host.start(cluster.log, *self.machine.enter(*cluster.server_words()))
-        cluster.wait_started().api.close()  # that connection has a short timeout
-        cluster.wait_ready(cluster.host.name)
-        clusters.import_image(cluster, bench.image)
+        flags = ["--backup-destination", str(self.folder / "mk"), "--default-local-storage-path", str(folder / "storage")]
+        cluster, self.machine = start_site(bench, flags)
+        self.cluster = cluster
         case = backups.BackupCase()
         case.run_app(cluster, "app", command=["sh", "-c", WRITER])
         self.volume: pathlib.Path = case.path(cluster, "app")
