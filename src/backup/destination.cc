@@ -239,9 +239,11 @@ Result<restic::Repository> repository_of(const instance::Options& options, const
 Result<void> check_settings(const instance::Options& options) {
   constexpr int kPauseSecondsMax = 3600;
   if (std::min({options.backup_retention, options.backup_retention_weekly, options.backup_retention_monthly,
-                options.backup_bandwidth}) < 0)
-    return Error(Reason::kInvalid,
-                 "--backup-retention, its -weekly and -monthly, and --backup-bandwidth must not be negative");
+                options.backup_bandwidth, options.backup_namespace_seconds, options.backup_node_seconds,
+                options.backup_memory}) < 0)
+    return Error(
+        Reason::kInvalid,
+        "--backup-retention, --backup-bandwidth and the other limits of backups must not be negative");
   if (options.backup_pause_seconds < 0 || options.backup_pause_seconds > kPauseSecondsMax)
     return Error(Reason::kInvalid, "--backup-pause-seconds must be between 0 and 3600");
   if (!options.backup_ssh_config.empty() &&

@@ -88,7 +88,10 @@ rt::Task<Result<api::Json>> back_up(const Run& run, DestinationStatus& status, b
   const auto done = co_await try_backup(run, status, only_if_due, all);
   status.backup_error = error_text(done);
   MK_CO_TRY(done);
-  co_return job_result(status.newest->entries, status.newest->number);
+  api::Json out = job_result(status.newest->entries, status.newest->number);
+  api::set(out, "omitted", api::record::encode(status.newest->omitted));
+  api::set(out, "notes", api::texts(status.newest->notes));
+  co_return out;
 }
 
 // The result is that of the first destination that has got a backup. With several, `destinations` has each

@@ -6,6 +6,7 @@
 
 #include "mk/api/json.h"
 #include "mk/restic/restic.h"
+#include "omission.h"
 
 namespace mk::backup {
 
@@ -27,6 +28,7 @@ struct Entry {
   api::Json volume_object = {}, claim_object = {};  // the claim's is null if the volume was not bound
   std::int64_t lost_count = 0;                      // as in a volumes::Item
   std::vector<std::string> lost_files = {};
+  bool is_external = false;  // It was read through a pod's mount, and can be restored only to a new claim.
 
   std::string subject() const;  // "volume claim shop/db", or "images of node till"
   api::Json to_json() const;
@@ -58,6 +60,7 @@ struct Entry {
     field("deletedSeconds", &Entry::deleted_seconds);
     field("lostCount", &Entry::lost_count);
     field("lostFiles", &Entry::lost_files);
+    field("external", &Entry::is_external);
   }
 };
 
@@ -71,6 +74,8 @@ struct Manifest {
   std::vector<Entry> entries = {};
   std::vector<std::string> excluded = {};  // the uids of the volumes that have opted out
   std::vector<Entry> deleted = {};         // the last copies of deleted claims
+  std::vector<Omission> omitted = {};
+  std::vector<std::string> notes = {};  // on the data outside claims
 
   api::Json to_json() const;
   static Result<Manifest> from_json(const api::Json& json);

@@ -102,11 +102,17 @@ rt::Task<Result<void>> upload_again(const Run& run, const Ledger& ledger, std::v
   if (entries.empty()) co_return ok();
   co_await save_entries(run, ledger.catalog, entries, {});
   const std::string& error = entries.front().error;
-  if (error.empty() || (error.starts_with("restic") && !mentions_room(error))) co_return ok();
+  if (error.empty() || may_show_damage(error)) co_return ok();
   co_return Error(Reason::kTimeout, error);
 }
 
 }  // namespace
+
+bool may_show_damage(const std::string& error) {
+  return !mentions_room(error) &&
+         (error.starts_with("restic backup failed") || error.starts_with("restic's repository") ||
+          error.starts_with("the destination fails"));
+}
 
 rt::Task<Result<void>> check_repository(const Run& run, Ledger& ledger, std::string repository,
                                         std::string part) {

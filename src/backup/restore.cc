@@ -112,6 +112,14 @@ ChosenBackup requested_part(Manifest manifest, const volumes::OperationSpec& req
           fmt::format("backup {} lacks it: {}", out.manifest.number, entry.error);
   std::erase_if(entries, [](const Entry& entry) { return entry.snapshot.empty(); });
   if (!request.node.empty()) return out;
+  for (const Omission& each : out.manifest.omitted) {
+    if (each.ns != request.ns || (!request.claim.empty() && each.claim != request.claim)) continue;
+    const std::string why = fmt::format("backup {} lacks it: {}", out.manifest.number, each.reason);
+    if (each.kind == Omission::Kind::kNotIncluded || !request.claim.empty())
+      out.missing.push_back({.volume = each.volume, .ns = each.ns, .claim = each.claim, .error = why});
+    else
+      out.notes.push_back(each.subject() + " is skipped, because " + why);
+  }
   std::ranges::stable_sort(deleted, {}, &Entry::deleted_seconds);
   out.has_only_deleted = entries.empty();
   std::set<std::string> claims;
@@ -264,6 +272,9 @@ rt::Task<Result<Missing>> mark_missing(const Run& run, Manifest manifest, std::s
       if (entry.node == manifest.server && entry.error.empty()) entry.is_from_server = true;
       MK_CO_ASSIGN(Entry images, co_await mark_images(run, entry, !node.empty()));
       out.entries.push_back(std::move(images));
+    } else if (entry.is_external) {
+      entry.error.clear();  // it is that of a later backup
+      out.entries.emplace_back(entry).skipped = why_not_in_place(entry);
     } else {
       by_uid.emplace(entry.uid, entry);
     }

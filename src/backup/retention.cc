@@ -67,6 +67,7 @@ void keep_deleted_claims(Manifest& next, const Manifest& previous) {
   std::set<std::string> present(next.excluded.begin(), next.excluded.end()), unclaimed;
   for (const Entry& entry : next.entries)
     (entry.claim_object.is_null() ? unclaimed : present).insert(entry.uid);
+  for (const Omission& each : next.omitted) present.insert(each.uid);
   std::map<std::string, std::size_t> counts;
   const auto keep = [&](Entry entry) {
     if (entry.volume.empty() || entry.snapshot.empty() || present.contains(entry.uid)) return;

@@ -38,13 +38,17 @@ rt::Task<Result<std::unique_ptr<net::RawStream>>> connect_to_node(const Run& run
 // What a node reports counts only for the items of its job.
 rt::Task<Result<void>> follow_messages(const Run& run, std::string node, restic::JobChannel& channel,
                                        const std::vector<Entry>& entries,
-                                       std::shared_ptr<RepositoryAccess> access,
+                                       std::shared_ptr<RepositoryAccess> access, std::int64_t seconds,
                                        std::map<std::string, restic::Outcome>& outcomes) {
   const auto entry_of = [&entries](const std::string& volume) {
     return std::ranges::find(entries, volume, &Entry::volume);
   };
   std::string cause;
+  // A node ends its job in time, unless it hangs or has an earlier release.
+  const auto latest = run.server.process.clock->mono() + std::chrono::seconds(seconds + 30);
   for (;;) {
+    if (seconds > 0 && run.server.process.clock->mono() > latest)
+      co_return Error(Reason::kTimeout, restic::kOutOfTime);
     auto message = co_await rt::with_timeout(*run.server.process.clock, kNodeSilenceMax, channel.receive());
     if (!message) co_return Error(Reason::kTimeout, "node " + node + " has stopped answering");
     if (!message->ok()) co_return std::move(*message).error().wrap("node " + node);
@@ -90,11 +94,12 @@ rt::Task<Result<void>> follow_node(const Run& run, std::string node, restic::Nod
                 [&outcomes](const restic::JobItem& item) { return outcomes.contains(item.volume); });
   restic::JobChannel channel(std::move(stream));
   MK_CO_TRY(co_await channel.send(job));
-  if (!store) co_return co_await follow_messages(run, node, channel, entries, nullptr, outcomes);
+  const std::int64_t seconds = job.seconds;
+  if (!store) co_return co_await follow_messages(run, node, channel, entries, nullptr, seconds, outcomes);
   const auto access = std::make_shared<RepositoryAccess>(std::move(store), std::move(job),
                                                          run.server.options.paths().backup() + "/transit");
-  co_return co_await close_after(follow_messages(run, node, channel, entries, access, outcomes), access,
-                                 run.server.process.pool, *run.server.process.clock);
+  co_return co_await close_after(follow_messages(run, node, channel, entries, access, seconds, outcomes),
+                                 access, run.server.process.pool, *run.server.process.clock);
 }
 
 }  // namespace
@@ -166,7 +171,8 @@ rt::Task<Result<api::Object>> Run::annotate(api::Object volume,
 
 rt::Task<std::vector<restic::Outcome>> Run::on_node(std::string node, Action action,
                                                     std::vector<Entry> entries, Destination destination,
-                                                    bool spares_trash, bool is_partial) const {
+                                                    bool spares_trash, bool is_partial,
+                                                    std::chrono::seconds limit) const {
   const instance::Options& options = server.options;
   const bool is_own = !options.disable_agent && node == snapshots::node_name_of(options);
   restic::NodeJob job{action,
@@ -175,7 +181,9 @@ rt::Task<std::vector<restic::Outcome>> Run::on_node(std::string node, Action act
                       "cluster=" + server.files.cluster_id + ",run=" + id,
                       options.backup_pause_seconds,
                       destination.is_temporary() ? 0 : options.backup_bandwidth,
-                      spares_trash};
+                      spares_trash,
+                      limit.count(),
+                      options.backup_memory};
   if (job.is_direct) job.destination = destination.text();
   job.is_partial = is_partial;
   for (const Entry& entry : entries)

@@ -114,8 +114,7 @@ class Saving {
       if (entry.error.empty() && !unfinished.contains(entry.repository))
         std::erase(record_.unfinished, entry.repository);
     carry_forward(manifest_, previous_);
-    std::erase_if(manifest_.entries,
-                  [](const Entry& each) { return each.snapshot.empty() && each.error.empty(); });
+    omit_empty_entries(manifest_);
     manifest_.number = ledger_.last_number + 1;
     manifest_.time = began;
     MK_CO_ASSIGN(manifest_.site, co_await site_id(run_));
@@ -123,10 +122,7 @@ class Saving {
     manifest_.server = snapshots::node_name_of(run_.server.options);
     keep_deleted_claims(manifest_, previous_);
     MK_CO_TRY(co_await save_manifest());
-    // The annotation only informs, and its volume may be gone.
-    for (const Entry& entry : manifest_.entries)
-      if (!entry.volume.empty() && entry.error.empty())
-        (void)co_await run_.annotate(api::Object(entry.volume_object), {{kLastBackup, entry.time}});
+    co_await annotate_volumes(run_, manifest_);
     co_return manifest_;
   }
 
@@ -188,7 +184,8 @@ class Saving {
   rt::Task<Result<void>> save_data() {
     std::map<std::string, Entry> earlier;
     for (const Entry& entry : previous_.entries)
-      if (record_.damage_of(entry.repository) == nullptr) earlier[entry.repository] = entry;
+      if (!entry.snapshot.empty() && record_.damage_of(entry.repository) == nullptr)
+        earlier[entry.repository] = entry;
     const std::vector<Entry> wanted = manifest_.entries;
     std::vector<Entry>& entries = manifest_.entries;
     co_await save_entries(run_, catalog_, entries, earlier);
@@ -196,14 +193,13 @@ class Saving {
     if (first != entries.end() && co_await is_filled(first->error)) {
       // A volume that has never fitted costs no earlier backup.
       co_await free_room(std::ranges::any_of(entries, [&earlier](const Entry& each) {
-        return mentions_room(each.error) && !earlier[each.repository].snapshot.empty();
+        return mentions_room(each.error) && earlier.contains(each.repository);
       }));
       co_await repeat_smallest_first(wanted, earlier);
     }
     for (std::size_t i = 0; i < entries.size(); ++i) {
-      // A repository may be the cause of restic's failure. The next run would then repair it.
-      if (wanted[i].error.empty() && entries[i].error.starts_with("restic") &&
-          !mentions_room(entries[i].error))
+      // The next run repairs what this check finds.
+      if (wanted[i].error.empty() && may_show_damage(entries[i].error))
         (void)co_await check_repository(run_, ledger_, entries[i].repository, "");
     }
     MK_CO_ASSIGN(entries, co_await run_.blocking(
@@ -215,7 +211,7 @@ class Saving {
   rt::Task<> repeat_smallest_first(const std::vector<Entry>& wanted, std::map<std::string, Entry> earlier) {
     std::vector<std::size_t> failed;
     for (std::size_t i = 0; i < wanted.size(); ++i)
-      if (mentions_room(manifest_.entries[i].error) && !earlier[wanted[i].repository].snapshot.empty())
+      if (mentions_room(manifest_.entries[i].error) && earlier.contains(wanted[i].repository))
         failed.push_back(i);
     std::ranges::sort(failed, {}, [&](std::size_t i) { return earlier[wanted[i].repository].bytes; });
     for (const std::size_t i : failed) {

@@ -160,6 +160,10 @@ void Status::add_problems(const DestinationStatus& destination, api::Seconds sta
                                  entry.inconsistency,
                              "mk backup now    # after you removed the cause"});
   }
+  for (const Omission& each : last ? last->omitted : std::vector<Omission>())
+    if (each.kind == Omission::Kind::kNotIncluded)
+      add(each.volume,
+          {each.subject(), "VolumeNotSaved", "the last backup lacks it: " + each.reason, each.command});
 }
 
 Status::Problems Status::problems(api::Seconds started, api::Seconds now) const {

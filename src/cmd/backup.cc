@@ -100,12 +100,25 @@ Result<std::string> parse_until(std::string text) {
   return rt::format_time(rt::WallTime(instant.time_since_epoch()));
 }
 
+// They leave the exit code as it is, because nobody has asked for that data.
+void print_omissions(const api::Json& result) {
+  for (const api::Json& each : api::list(result, "omitted")) {
+    const auto text = [&each](std::string_view key) { return terminal_text(api::str(each, key)); };
+    const std::string subject = text("claim").empty() ? "volume " + text("volume")
+                                                      : "claim " + text("namespace") + "/" + text("claim");
+    fmt::print("{} {}: {}\n", text("kind") == "NotIncluded" ? "NOT saved:" : "skipped", subject,
+               text("reason"));
+  }
+  for (const std::string& note : api::strings(result, "notes")) fmt::print("note: {}\n", terminal_text(note));
+}
+
 int print_made(const api::Json& result) {
   const std::string address = terminal_text(api::str(result, "destination")),
                     error = terminal_text(api::str(result, "error"));
   if (!error.empty()) return fail("backup", Error(Reason::kInternalError, error).wrap(address));
   const int exit_code = print_entries(result, "saved", false);
   const std::int64_t number = api::num(result, "number");
+  print_omissions(result);
   fmt::print("made backup {}{}{}\n", number, address.empty() ? "" : " in ", address);
   if (number == 1)
     std::puts(

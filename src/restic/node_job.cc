@@ -26,8 +26,10 @@ JsonObject header_of(const NodeJob& job) {
           {"pauseSeconds", job.pause_seconds},
           {"kibPerSecond", job.kib_per_second},
           {"partial", job.is_partial},
+          {"destination", job.destination},
           {"sparesTrash", job.spares_trash},
-          {"destination", job.destination}};
+          {"seconds", job.seconds},
+          {"memoryMiB", job.memory_mib}};
 }
 
 JsonObject header_of(const Progress& progress) {
@@ -85,9 +87,12 @@ Result<JobMessage> decode_job(const Json& json) {
               api::num(json, "pauseSeconds"),
               api::num(json, "kibPerSecond"),
               api::flag(json, "sparesTrash"),
-              std::string(api::str(json, "destination"))};
+              api::num(json, "seconds"),
+              api::num(json, "memoryMiB")};
+  job.destination = api::str(json, "destination");
   job.is_partial = api::flag(json, "partial");
-  if (job.pause_seconds < 0 || job.pause_seconds > INT32_MAX) return malformed_message();
+  for (const std::int64_t each : {job.pause_seconds, job.seconds, job.memory_mib})
+    if (each < 0 || each > INT32_MAX) return malformed_message();
   if (!api::record::decode_into(api::list(json, "items"), job.items)) return malformed_message();
   for (JobItem& item : job.items) {
     bound_texts(item);
