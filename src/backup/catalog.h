@@ -11,7 +11,8 @@
 namespace mk::backup {
 
 inline constexpr char kManifestFile[] = "manifest.json";
-inline constexpr char kAllData[] = "1/1";  // as the part that a check reads
+inline constexpr char kProbeFile[] = "site/probe";  // which shows whether a destination takes a write
+inline constexpr char kAllData[] = "1/1";           // as the part that a check reads
 
 // A backup as the tags of its snapshot describe it.
 struct Listed {

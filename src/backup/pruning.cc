@@ -16,7 +16,7 @@
 namespace mk::backup {
 namespace {
 
-constexpr char kReserveDirectory[] = "site", kReserveFile[] = "reserve", kProbeFile[] = "site/probe";
+constexpr char kReserveDirectory[] = "site", kReserveFile[] = "reserve";
 constexpr std::size_t kReserveBytes = 4 << 20, kProbeBytes = 24 << 20;  // restic's packs have about 16 MiB
 
 using SnapshotsByRepository = std::map<std::string, std::set<std::string>>;

@@ -23,6 +23,14 @@ bool is_passing(const Error& error) {
          (!error.is(Reason::kInvalid) && mentions_room(error.message()));
 }
 
+// restic fails in many ways on a disk that has become read-only, and none of them is damage.
+Result<void> check_takes_writes(const Catalog& catalog) {
+  if (auto written = catalog.store().write(kProbeFile, "probe"); !written.ok())
+    return Error(Reason::kServiceUnavailable,
+                 "the destination cannot be written: " + written.error().message());
+  return catalog.store().remove(kProbeFile);
+}
+
 struct BadFile {
   std::string path, name;
   bool is_readable = false;
@@ -127,6 +135,7 @@ rt::Task<Result<void>> check_repository(const Run& run, Ledger& ledger, std::str
     MK_TRY(ledger.check_still_there());
     if (checked.ok()) return std::string();
     if (is_passing(checked.error())) return checked.error();
+    if (!checked.error().is(Reason::kInvalid)) MK_TRY(check_takes_writes(catalog));
     return checked.error().message();
   });
   if (!damage.ok()) co_return Error(damage.error()).wrap("repository " + repository);
@@ -181,7 +190,10 @@ rt::Task<Result<void>> repair_damage(const Run& run, Ledger& ledger, std::vector
     auto done = co_await repair_repository_files(run, ledger, repository);
     if (done.ok()) done = co_await upload_again(run, ledger, entries, repository);
     if (done.ok()) done = co_await check_repository(run, ledger, repository, kAllData);
-    MK_CO_TRY(co_await run.blocking([ledger] { return ledger.check_still_there(); }));
+    MK_CO_TRY(co_await run.blocking([ledger]() -> Result<void> {
+      MK_TRY(ledger.check_still_there());
+      return check_takes_writes(ledger.catalog);
+    }));
     const auto left = std::ranges::find(ledger.record.damage, repository, &Damage::repository);
     if (left != ledger.record.damage.end()) left->is_retired = done.ok() || !is_passing(done.error());
     Log("node").info("the repair of a backup repository has ended", "repository", repository, "result",

@@ -163,6 +163,7 @@ class BackupService : public Service {
     MK_TRY(start_tasks());
     const auto job = std::make_shared<Job>(Job{random_token(16), std::move(request), is_immediate});
     jobs_.push_back(job);
+    if (job->is_urgent()) own_plea_ = Plea::kYield;
     if (is_immediate) tasks_.spawn("answer a question about backups", answer(job));
     job_added_.notify_all();
     return api::Json(api::JsonObject{{"id", job->id}});
@@ -227,13 +228,13 @@ class BackupService : public Service {
     std::optional<Result<api::Json>> result;
     plea_ = Plea::kNone;
     is_interruptible_ = !is_urgent;
-    auto work =
-        keep_job_result(in_turn(run, std::move(job), is_urgent ? Plea::kYield : Plea::kNone, plea_), result);
+    auto work = keep_job_result(in_turn(run, std::move(job), own_plea_, plea_), result);
     if (is_urgent)
       co_await std::move(work);
     else
       co_await rt::race(std::move(work), watch_for_plea(run));
     is_interruptible_ = false;
+    own_plea_ = Plea::kNone;
     run.control.get()->stop = true;
     if (!result && plea_ == Plea::kCancel) result = Error(Reason::kConflict, kCancelledJob);
     // The server that has asked for the turn needs a moment to take it.
@@ -319,6 +320,8 @@ class BackupService : public Service {
       attempt_at_ = clock().mono();
     }
     if (pending.ok() && !is_idle && clock().mono() >= attempt_at_) {
+      // The repetitions of a restore that keeps failing must not starve another server's backup.
+      if (attempt_delay_ == kPendingPoll) own_plea_ = Plea::kYield;
       run.predecessor = replaced_node_;
       const Reach reach = clock().mono() < patient_until_ ? Reach::kEndPatiently : Reach::kEnd;
       const std::string started = rt::format_time(rt::WallTime(started_.time_since_epoch()));
@@ -338,6 +341,7 @@ class BackupService : public Service {
 
   rt::Task<> run_request(const Run& run, std::shared_ptr<Job> job) {
     running_ = job;
+    own_plea_ = job->is_urgent() ? Plea::kYield : Plea::kNone;
     job->result = co_await run_job(run, run_requested_job(run, status_, job->request), job->is_urgent());
     running_ = nullptr;
     job_ended_.notify_all();
@@ -389,8 +393,8 @@ class BackupService : public Service {
   bool is_stopped_ = false, has_tasks_ = false, has_news_ = false;
   std::deque<std::shared_ptr<Job>> jobs_;
   std::shared_ptr<Job> running_;
-  bool is_interruptible_ = false;  // the running job
-  Plea plea_ = Plea::kNone;
+  bool is_interruptible_ = false;                     // the running job
+  Plea plea_ = Plea::kNone, own_plea_ = Plea::kNone;  // to this server; to the one that has the turn
   rt::Event job_added_, job_ended_;
   client::Informer operations_{server_.admin,        clock(), *server_.process.random,
                                volumes::kOperations, "",      client::ListOptions()};

@@ -19,7 +19,7 @@
 namespace mk::backup {
 namespace {
 
-constexpr char kSettingsFile[] = "/settings.json";
+constexpr char kSettingsFile[] = "/settings.json", kDestinationSetting[] = "backup-destination";
 constexpr std::size_t kConfigFileMax = 1 << 20, kConfigBytesMax = 16 << 20;
 
 // These describe one machine or one start, or the snapshot has them.
@@ -61,6 +61,9 @@ api::JsonObject given_settings(instance::Options options) {
       out[setting.name] = list != nullptr ? api::Json(api::texts(**list)) : api::text(setting.text(options));
     }
   }
+  // Earlier releases take no list.
+  if (options.backup_destinations.size() == 1)
+    out[kDestinationSetting] = api::text(options.backup_destinations.front());
   return out;
 }
 
@@ -110,8 +113,15 @@ Result<std::string> install_settings(const instance::Options& options, const api
     if (value.is_string() && std::string_view(value.get_string()).starts_with(old_directory))
       value = api::text(directory_of(options.config_file) + "/" +
                         std::string(value.get_string()).substr(old_directory.size()));
+  // A restore needs only one of the destinations, and the site keeps them all.
+  const auto former = api::strings(settings, kDestinationSetting);
+  const bool names_former = std::ranges::all_of(
+      options.backup_destinations,
+      [&former](const std::string& each) { return std::ranges::count(former, each) > 0; });
   for (const auto& [name, value] : given_settings(options))
-    if (name.starts_with("backup-") || name.starts_with("s3")) settings[name] = value;
+    if ((name.starts_with("backup-") || name.starts_with("s3")) &&
+        !(names_former && name == kDestinationSetting))
+      settings[name] = value;
   for (const std::string_view name : kUnportableSettings) settings.erase(name);
   for (const std::string& name : configured_keys(options.config_file)) settings.erase(name);
   if (settings.empty()) return std::string();

@@ -41,7 +41,7 @@ rt::Task<Result<api::Object>> write_turn(const Run& run, api::Object present, st
 }
 
 // A Lease expires when this server has seen no change for a minute, so the servers' clocks need not agree.
-rt::Task<Result<api::Object>> take_turn(const Run& run, std::string self, Plea own) {
+rt::Task<Result<api::Object>> take_turn(const Run& run, std::string self, const Plea& own) {
   rt::Clock& clock = *run.server.process.clock;
   std::string version;
   rt::MonoTime changed_at;
@@ -79,7 +79,8 @@ rt::Task<> keep_result(rt::Task<Result<api::Json>> work, Result<api::Json>& resu
 
 }  // namespace
 
-rt::Task<Result<api::Json>> in_turn(const Run& run, rt::Task<Result<api::Json>> work, Plea own, Plea& heard) {
+rt::Task<Result<api::Json>> in_turn(const Run& run, rt::Task<Result<api::Json>> work, const Plea& own,
+                                    Plea& heard) {
   MK_CO_TRY(co_await take_turn(run, own_holder(run), own));
   Result<api::Json> result =
       Error(Reason::kServiceUnavailable, "this server could not renew the Lease kube-system/mk-backup");

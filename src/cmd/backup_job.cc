@@ -26,9 +26,9 @@ void leave_job(const std::string& kubeconfig, const std::string& path) {
   else if (api::flag(answer, "finished"))
     fmt::print(stderr, "The server has already carried out the request.\n");
   else if (operations.empty())
-    fmt::print(
-        stderr,
-        "The job continues on the server. `mk kubectl get volumeoperations` lists moves and restores.\n");
+    fmt::print(stderr,
+               "The job continues on the server. `mk backup cancel` stops a backup or a check, and names the "
+               "moves and restores.\n");
   else
     fmt::print(stderr, "The operation continues on the server. To cancel it, run: {}\n",
                mk::volumes::cancel_command(operations));

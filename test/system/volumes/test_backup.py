@@ -364,7 +364,10 @@ class RemoteDestinations(BackupCase):
         nas = fixture.lab.host("nas")
         self.addCleanup(nas.end)
         server = SftpServer(nas)
-        self.round_trip(self.site(server.url + "/my backups", backup_retention=1, backup_ssh_config=server.ssh_config))
+        cluster = self.site(server.url + "/my backups", backup_retention=1, backup_ssh_config=server.ssh_config)
+        self.round_trip(cluster)
+        self.assertLessEqual(server.logins(), 4)
+        self.assertEqual(cluster.host.run("stat", "-c", "%a %U", "/run/mk/ssh").stdout, "700 root\n")
 
 
 @long

@@ -4,6 +4,7 @@ import json
 import os
 import pathlib
 
+from lab import servers
 from lab.backups import BackupCase, newest_restic
 from lab.fixture import long
 from lab.manual import shell
@@ -42,6 +43,18 @@ class Disks(BackupCase):
         self.assertIn("Mount its disk", self.refusal(cluster, "mk backup now"))
         self.assertEqual(os.listdir(destination), [".mk-backup"])
 
+    def test_a_disk_that_has_become_read_only_is_not_damaged(self):
+        destination = self.directory()
+        cluster = self.server({"backup-destination": destination}).start()
+        self.back_up(cluster)
+        cluster.host.run("mount", "-o", "bind,ro", destination, destination)
+        self.assertIn("cannot be written", self.refusal(cluster, "mk backup check"))
+        self.refusal(cluster, "mk backup now")
+        cluster.host.run("umount", destination)
+        self.back_up(cluster)
+        self.assertEqual(shell(cluster, "mk backup list").stdout.count(" Good "), 2)
+        self.assertEqual(sorted(os.listdir(destination)), [".mk-backup", "site"])
+
     def test_one_destination_fails_and_the_other_serves_a_restore(self):
         root = pathlib.Path(self.directory())
         first, second = root / "first", root / "second"
@@ -71,6 +84,12 @@ class Disks(BackupCase):
         for verb in ("list", "password", "cancel", "accept-loss"):
             answer = cluster.api.request("POST", "/mk/v1/backup/" + verb, {}, headers={"Impersonate-User": "tenant"})
             self.assertEqual(answer.status, 403)
+
+        cluster.stop()
+        new = self.machine({})
+        pathlib.Path(new.host.folder, "config.yaml").unlink()
+        shell(new, f"mk backup restore --site --backup-destination {second} --backup-password-file {cluster.data}/server/backup/password")
+        self.assertIn(str(first), pathlib.Path(new.host.folder, "config.yaml").read_text())
 
     def test_the_password_is_printed_only_after_it_has_opened_the_backups(self):
         destination = self.directory()
@@ -148,12 +167,17 @@ class Retention(BackupCase):
 
 
 class Queue(BackupCase):
+    def other_server(self, cluster, destination):
+        return cluster
+
     def test_a_restore_goes_before_a_backup_which_can_be_cancelled(self):
-        cluster = self.site(self.directory())
+        destination = self.directory()
+        cluster = self.site(destination)
         pod = self.run_app(cluster, "db")
         path = self.path(cluster, "db")
         (path / "day").write_text("monday")
         self.back_up(cluster)
+        other = self.other_server(cluster, destination)
         hook = json.dumps(["sh", "-c", "touch /db/began; sleep 600"])
         cluster.mk_kubectl("annotate", "pod", pod, f"pre.hook.backup.velero.io/command={hook}",
                            "pre.hook.backup.velero.io/timeout=10m")
@@ -161,13 +185,22 @@ class Queue(BackupCase):
         now = cluster.host.start(str(log), cluster.mk, "backup", "now", "--data-dir", cluster.data)
         eventually((path / "began").exists, 60, "the hook")
         (path / "began").unlink()
-        self.assertEqual(self.numbers(cluster), [1])
-        shell(cluster, "mk backup restore --claim db --as copy")
+        self.assertEqual(self.numbers(other), [1])
+        shell(other, "mk backup restore --claim db --as copy")
         self.assertEqual((self.path(cluster, "copy") / "day").read_text(), "monday")
 
         eventually((path / "began").exists, 60, "the hook of the repeated backup")
-        self.assertIn("cancelled: the job `now`", shell(cluster, "mk backup cancel").stdout)
+        self.assertIn("cancelled: the ", shell(other, "mk backup cancel").stdout)
         now.wait()
         self.assertIn("the job was cancelled", log.read_text())
         self.assertEqual(self.numbers(cluster), [1])
         self.assertIn("no backup or check is running", shell(cluster, "mk backup cancel").stdout)
+
+
+@long
+class QueueOfTwoServers(Queue):
+    def other_server(self, cluster, destination):
+        other = servers.join(cluster, "second")
+        self.addCleanup(other.host.end)
+        other.flags = [*other.flags, "--backup-destination", destination, "--backup-schedule-cron", ""]
+        return other.start()
