@@ -50,7 +50,8 @@ class Damage(BackupCase):
         (self.destination / "site").rename(self.destination / "site.damaged")
         self.back_up(cluster)
         self.assertLessEqual(saved, self.snapshots("db"))
-        for _ in range(2):
+        for number in range(2):
+            (self.path(cluster, "db") / str(number)).touch()  # an unchanged volume keeps its snapshot, so none would expire
             self.back_up(cluster)
         self.assertEqual(saved & self.snapshots("db"), set())
 
