@@ -39,8 +39,12 @@ Result<void> write_history(const AllBackups& all, const ReadRequest& request, co
     for (const auto* list : {&manifest->entries, &manifest->deleted})
       for (const Entry& entry : *list)
         if (entry.ns == request.ns && entry.claim == request.claim && !entry.claim_object.is_null() &&
-            (shown.insert(entry.snapshot).second || list == &manifest->entries))
-          write_line(write, copy_of(entry, backup.number));
+            (shown.insert(entry.snapshot).second || list == &manifest->entries)) {
+          ClaimCopy copy = copy_of(entry, backup.number);
+          if (list == &manifest->deleted)
+            copy.why = "its claim was deleted, and --at " + entry.time + " selects it";
+          write_line(write, copy);
+        }
   }
   if (!shown.empty()) return ok();
   return Error(Reason::kNotFound, fmt::format("no backup has the claim {}/{}", request.ns, request.claim));

@@ -35,7 +35,7 @@ void load_manifests(Ledger& ledger, std::map<std::string, std::string>& errors) 
 }
 
 Result<Ledger> compare_destination(Ledger out, const std::vector<DestinationRecord>& known,
-                                   const std::string& site) {
+                                   const std::string& site, const std::vector<std::string>& addresses) {
   const Destination& destination = out.catalog.destination();
   auto listing = out.catalog.survey();
   if (listing.ok() ? !listing->backups.empty() && listing->backups.back().site != site
@@ -49,7 +49,7 @@ Result<Ledger> compare_destination(Ledger out, const std::vector<DestinationReco
   if (!out.listing.repositories.empty())
     out.record.identity = identity_of(out.catalog, out.listing.repositories.back());
   std::tie(out.record.mount_point, out.record.file_system) = destination.disk();
-  MK_ASSIGN(out.record, identify(known, out.record, out.listing));
+  MK_ASSIGN(out.record, identify(known, out.record, out.listing, addresses));
   std::map<std::string, std::string> errors;
   load_manifests(out, errors);
   out.record.compare(out.listing);
@@ -149,7 +149,9 @@ rt::Task<Result<Ledger>> open_ledger(const Run& run, std::string address) {
   MK_CO_ASSIGN(const std::string site, co_await site_id(run));
   Ledger seen{catalog, {.address = address, .cluster = run.server.files.cluster_id}};
   if (catalog.destination().is_directory()) seen.record.server = snapshots::node_name_of(run.server.options);
-  co_return co_await run.blocking([seen, known, site] { return compare_destination(seen, known, site); });
+  co_return co_await run.blocking([seen, known, site, addresses = run.server.options.backup_destinations] {
+    return compare_destination(seen, known, site, addresses);
+  });
 }
 
 rt::Task<Result<std::vector<std::string>>> accept_loss(const Run& run, std::string address) {

@@ -31,9 +31,9 @@ std::string known_damage(const Located& each, const std::vector<DestinationRecor
     if (const Damage* own = record.damage_of(each.backup.repository)) return describe_damage(*own);
     const auto manifest = each.catalog.load(each.backup);
     if (!manifest.ok()) return manifest.error().message();
-    for (const Entry& entry : manifest->entries)
-      if (const Damage* found = entry.snapshot.empty() ? nullptr : record.damage_of(entry.repository))
-        return entry.subject() + ": " + describe_damage(*found);
+    for (const Entry* entry : manifest->copies())
+      if (const Damage* found = record.damage_of(entry->repository))
+        return entry->subject() + ": " + describe_damage(*found);
   }
   return "";
 }
@@ -51,6 +51,22 @@ api::Json describe_all(const AllBackups& all, const std::vector<DestinationRecor
     items.push_back(std::move(item));
   }
   return api::JsonObject{{"items", std::move(items)}, {"notes", api::texts(all.notes)}};
+}
+
+// A destination that hangs must not keep a restore from the others. Its thread ends with its own timeout.
+rt::Task<Result<void>> check_answers(const Run& run, std::string address) {
+  constexpr auto kPatience = std::chrono::seconds(25);
+  const instance::Options& options = run.server.options;
+  if (options.backup_destinations.size() > 1 && !run.silent.contains(address)) {
+    const auto probe = [options, address] {
+      const auto destination = Destination::open(options, address, "", options.paths().backup() + "/transit");
+      return destination.ok() && destination->has(kSiteRepository).ok();
+    };
+    if (!co_await rt::with_timeout(*run.server.process.clock, kPatience, run.blocking(probe)))
+      run.silent.insert(address);
+  }
+  if (!run.silent.contains(address)) co_return ok();
+  co_return Error(Reason::kTimeout, address + " has not answered in 25 seconds");
 }
 
 }  // namespace
@@ -85,10 +101,46 @@ Result<AllBackups> find_backups(const instance::Options& options, const std::str
 rt::Task<Result<AllBackups>> find_backups(const Run& run) {
   run.show("the list of backups");
   MK_CO_TRY(co_await fetch_shared_password(run));
-  co_return co_await run.blocking([options = run.server.options, control = run.control.get()] {
+  MK_CO_ASSIGN(const std::string site, co_await site_id(run));
+  instance::Options options = run.server.options;
+  std::vector<std::string> notes;
+  for (const std::string& address : run.server.options.backup_destinations) {
+    const auto answered = co_await check_answers(run, address);
+    if (answered.ok()) continue;
+    std::erase(options.backup_destinations, address);
+    if (options.backup_destinations.empty()) co_return answered.error();
+    notes.push_back(answered.error().message());
+  }
+  MK_CO_ASSIGN(AllBackups out, co_await run.blocking([options, control = run.control.get()] {
     const std::string root = options.paths().backup();
     return find_backups(options, root + "/transit", root + "/cache", control);
-  });
+  }));
+  out.notes.insert(out.notes.end(), notes.begin(), notes.end());
+  // The numbers of another site's backups say nothing about their age.
+  std::ranges::stable_partition(out.backups,
+                                [&site](const Located& each) { return each.backup.site == site; });
+  co_return out;
+}
+
+// Each destination is saved on its own, so a volume may have failed in one and succeeded in another.
+Result<Manifest> load_freshest(const AllBackups& all, const Located& chosen) {
+  MK_ASSIGN(Manifest out, chosen.catalog.load(chosen.backup));
+  std::set<std::string> seen{chosen.catalog.destination().text()};
+  for (const auto& [catalog, backup] : all.backups) {
+    if (backup.site != out.site || backup.number >= out.number ||
+        !seen.insert(catalog.destination().text()).second)
+      continue;
+    std::map<std::string, Entry> copies;
+    const Manifest manifest = catalog.load(backup).value_or(Manifest());
+    for (const Entry& entry : manifest.entries)
+      if (!entry.snapshot.empty()) copies[first_generation(entry.repository)] = entry;
+    for (Entry& entry : out.entries) {
+      const auto other = copies.find(first_generation(entry.repository));
+      if (!entry.error.empty() && other != copies.end() && other->second.time > entry.time)
+        entry = other->second;
+    }
+  }
+  return out;
 }
 
 rt::Task<Result<Catalog>> open_catalog_with(const Run& run, Entry entry) {
@@ -97,7 +149,8 @@ rt::Task<Result<Catalog>> open_catalog_with(const Run& run, Entry entry) {
                 fmt::format("no destination has the snapshot {} of repository {}; is its disk mounted?",
                             entry.snapshot, entry.repository));
   for (const std::string& address : run.server.options.backup_destinations) {
-    auto catalog = co_await run.open_catalog(address);
+    const auto answered = co_await check_answers(run, address);
+    auto catalog = answered.ok() ? co_await run.open_catalog(address) : Result<Catalog>(answered.error());
     Result<bool> has_it = catalog.ok() ? Result<bool>(false) : catalog.error();
     if (catalog.ok())
       has_it = co_await run.blocking([catalog = *catalog, entry]() -> Result<bool> {

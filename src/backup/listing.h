@@ -21,6 +21,10 @@ rt::Task<Result<AllBackups>> find_backups(const Run& run);
 Result<AllBackups> find_backups(const instance::Options& options, const std::string& scratch,
                                 const std::string& cache, const std::shared_ptr<restic::Control>& control);
 
+// The backup's manifest, with a newer copy from another destination for each entry that has an error.
+// Blocking.
+Result<Manifest> load_freshest(const AllBackups& all, const Located& chosen);
+
 // The destination that has the entry's snapshot.
 rt::Task<Result<Catalog>> open_catalog_with(const Run& run, Entry entry);
 

@@ -36,12 +36,21 @@ struct SavedNamespace {
 
 // The newest backup that has the namespace. Only its snapshot tells, because the namespace may have no claim.
 rt::Task<Result<SavedNamespace>> choose_saved_namespace(const Run& run, std::string ns, Choice choice,
-                                                        std::vector<std::string>& notes) {
+                                                        std::int64_t begun, std::vector<std::string>& notes) {
   MK_CO_ASSIGN(const AllBackups all, co_await find_backups(run));
   notes.insert(notes.end(), all.notes.begin(), all.notes.end());
+  const bool continues =
+      choice.number == 0 && choice.until.empty() &&
+      std::ranges::any_of(all.backups, [begun](const Located& each) { return each.backup.number == begun; });
+  if (continues) {
+    choice.number = begun;
+    notes.push_back(
+        fmt::format("this continues the unfinished restore of backup {}; --number chooses another", begun));
+  }
   const std::string scratch = run.server.options.paths().backup() + "/transit";
   co_return co_await run.blocking([all, scratch, ns, choice]() -> Result<SavedNamespace> {
-    for (const auto& [catalog, backup] : all.backups) {
+    for (const Located& each : all.backups) {
+      const auto& [catalog, backup] = each;
       if (!backup.fits(choice)) continue;
       auto state = SavedState::download(catalog, backup, scratch);
       if (!state.ok())
@@ -49,7 +58,7 @@ rt::Task<Result<SavedNamespace>> choose_saved_namespace(const Run& run, std::str
             fmt::format("backup {} cannot be read (--number chooses another)", backup.number));
       MK_ASSIGN(const api::Object object, (*state)->find(kNamespaces.qualified(), api::Key("", ns)));
       if (!object || object.deleting()) continue;
-      MK_ASSIGN(Manifest manifest, catalog.load(backup));
+      MK_ASSIGN(Manifest manifest, choice.number == 0 ? load_freshest(all, each) : catalog.load(backup));
       MK_ASSIGN(auto resources, (*state)->resources_in(ns));
       return SavedNamespace{std::move(manifest), *state, object, std::move(resources)};
     }
@@ -103,9 +112,9 @@ class NamespaceRestore {
       co_return Error(Reason::kConflict, "the namespace " + restore_.target +
                                              " is being deleted; repeat the command when it is gone");
     const std::int64_t begun = present ? parse_int(present.annotation(kRestoringBackup)).value_or(0) : 0;
-    const Choice choice{spec.number == 0 && spec.until.empty() ? begun : spec.number, spec.until};
+    const Choice choice{spec.number, spec.until};
     MK_CO_ASSIGN(SavedNamespace saved,
-                 co_await choose_saved_namespace(run_, spec.ns, choice, restore_.request.notes));
+                 co_await choose_saved_namespace(run_, spec.ns, choice, begun, restore_.request.notes));
     if (!spec.skips_checks) MK_CO_TRY(check_target(present, saved.object));
     if (restore_.request.is_withdrawn) co_return Error(Reason::kConflict, "the request was withdrawn");
     restore_.request.has_begun = !restore_.request.is_dry_run;
@@ -173,6 +182,8 @@ class NamespaceRestore {
       if (page.empty()) co_return ok();
       after = page.back().name;
       for (SavedState::Saved& each : page) {
+        if (restore_.request.is_withdrawn)
+          co_return Error(Reason::kConflict, "the job was cancelled; repeat the command to finish it");
         if (pass == Pass::kObjects && !each.object.ok()) record(resource, each.name, each.object.error());
         if (!each.object.ok()) continue;
         const api::Object saved = std::move(*each.object);

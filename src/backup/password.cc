@@ -69,15 +69,21 @@ Result<std::string> tried_password(const instance::Options& options) {
   const auto passwords = passwords_of(options);
   if (!passwords.ok()) return passwords.error();
   Result<void> failure;
+  std::map<std::string, std::string> opened;  // a destination for each password
   for (const std::string& address : options.backup_destinations) {
     const auto catalog =
         open_with_password(options, address, scratch.path(), "", std::make_shared<restic::Control>());
     const auto listing = catalog.ok() ? catalog->survey() : catalog.error();
     if (listing.ok() && !listing->repositories.empty())
-      return catalog->destination().password_of(kSiteRepository);
+      opened[catalog->destination().password_of(kSiteRepository)] = address;
     if (!listing.ok() && listing.error().is(Reason::kUnauthorized)) return listing.error();
     if (!listing.ok()) failure = Error(listing.error()).wrap("the password could not be tried");
   }
+  if (opened.size() > 1)
+    return Error(Reason::kConflict,
+                 opened.begin()->second + " and " + opened.rbegin()->second +
+                     " have different passwords; on the server, name one of them with --backup-destination");
+  if (!opened.empty()) return opened.begin()->first;
   const std::string shared = read_password_file(shared_password_path(options)).value_or("");
   if (shared == passwords->front()) return shared;
   if (!shared.empty())
@@ -130,7 +136,9 @@ Result<std::string> show_password(const instance::Options& options) {
   return password;
 }
 
-rt::Task<Result<void>> share_password(const Run& run, std::string password) {
+namespace {
+
+rt::Task<Result<void>> publish_password(const Run& run, std::string password) {
   MK_CO_TRY(write_password(shared_password_path(run.server.options), password));
   const api::Key key = password_secret();
   MK_CO_ASSIGN(const api::Object present, co_await run.find(kSecrets, key));
@@ -146,9 +154,20 @@ rt::Task<Result<void>> share_password(const Run& run, std::string password) {
   co_return ok();
 }
 
+}  // namespace
+
+// Only the administrator's choice replaces the shared password, which may be the only one of a destination.
+rt::Task<Result<void>> share_password(const Run& run, std::string password) {
+  const instance::Options& options = run.server.options;
+  if (options.backup_password_file.empty() &&
+      read_password_file(shared_password_path(options)).value_or(password) != password)
+    co_return ok();
+  co_return co_await publish_password(run, std::move(password));
+}
+
 rt::Task<Result<void>> share_adopted_password(const Run& run) {
   MK_CO_ASSIGN(std::string password, read_password_file(own_password_path(run.server.options)));
-  co_return co_await share_password(run, std::move(password));
+  co_return co_await publish_password(run, std::move(password));
 }
 
 rt::Task<Result<void>> fetch_shared_password(const Run& run) {

@@ -5,7 +5,6 @@
 #include <algorithm>
 
 #include "mk/base/ids.h"
-#include "mk/base/strings.h"
 #include "mk/restic/format.h"
 #include "mk/snapshots/places.h"
 #include "operation_steps.h"
@@ -25,36 +24,34 @@ std::string reserve_path() {
   return fmt::format("{}/{}", kReserveDirectory, kReserveFile);
 }
 
-void add_once(std::vector<std::string>& list, const std::string& text) {
-  if (std::ranges::count(list, text) == 0) list.push_back(text);
-}
-
 // The files that the record gives up, and then the data that no snapshot needs.
 struct Sweep {
   Ledger ledger;
   SnapshotsByRepository kept;
   std::set<std::string> continued;  // repositories whose upload a later run continues
-  bool is_full = false, spares_snapshots = false;
+  bool is_full = false;
+  std::string running = {};          // the run that may still make snapshots
   SnapshotsByRepository bases = {};  // They stay too, but their absence is no damage.
 
   Result<void> run() {
     DestinationRecord& record = ledger.record;
+    if (record.has_lost_backups()) return ok();
     SnapshotsByRepository expired;
     for (const std::string& each : record.expired)
       expired[each.substr(0, each.find(' '))].insert(each.substr(each.find(' ') + 1));
     for (const auto& [repository, snapshots] : kept) expired[repository];
     for (const std::string& repository : record.unfinished) expired[repository];
     Result<void> first_error;
-    bool has_swept_all = !spares_snapshots;
+    bool has_swept_all = true;
     for (const auto& [repository, snapshots] : expired) {
-      const Damage* damage = record.damage_of(repository);
-      const bool waits = continued.contains(repository) || (damage != nullptr && !damage->is_retired);
+      const bool waits = continued.contains(repository);
       auto done = waits ? ok() : sweep(repository, snapshots);
       has_swept_all = has_swept_all && !waits && done.ok();
       if (!done.ok() && first_error.ok())
         first_error = std::move(done).error().wrap("repository " + repository);
     }
-    if (has_swept_all) record.runs.clear();
+    if (has_swept_all)
+      std::erase_if(record.runs, [this](const std::string& each) { return each != running; });
     return first_error;
   }
 
@@ -65,29 +62,26 @@ struct Sweep {
     const bool is_site = first_generation(repository) == kSiteRepository;
     if (!is_site) MK_TRY(Entry::from_json(Entry{.repository = repository}.to_json()));
     MK_ASSIGN(auto files, catalog.snapshot_files(repository));
-    if (!is_site && !spares_snapshots) {
-      for (const std::string& id : unused(repository, files, expired)) {
-        MK_TRY(ledger.check_still_there());
-        add_once(record.unfinished, repository);
-        MK_TRY(catalog.store().remove(files.extract(id).mapped()));
-      }
-      std::erase_if(record.expired,
-                    [&repository](const std::string& each) { return each.starts_with(repository + " "); });
+    for (const std::string& id : is_site ? std::set<std::string>() : unused(repository, files, expired)) {
+      MK_TRY(ledger.check_still_there());
+      record.add_unfinished(repository);
+      MK_TRY(catalog.store().remove(files.extract(id).mapped()));
     }
+    std::erase_if(record.expired,
+                  [&repository](const std::string& each) { return each.starts_with(repository + " "); });
     if (std::ranges::count(record.unfinished, repository) == 0) return ok();
     MK_TRY(ledger.check_still_there());
-    const bool is_empty = files.empty() && kept[repository].empty();
-    // Without its snapshot, the packs of a missing backup look unused.
-    if (spares_snapshots && is_site) return ok();
+    // Without its file, the packs of a snapshot look unused.
     if (std::ranges::any_of(kept[repository],
-                            [&files](const std::string& id) { return !files.contains(id); }) &&
-        record.damage_of(repository) == nullptr)
+                            [&files](const std::string& id) { return !files.contains(id); }))
       return ok();
     if (record.damage_of(repository) == nullptr) {
       MK_ASSIGN(const bool exists, catalog.destination().has(repository));
       if (exists) MK_TRY(catalog.program(repository).prune(!is_full));
-    } else if (is_empty) {
+    } else if (files.empty()) {
       MK_TRY(remove_data(repository));
+    } else {
+      return ok();
     }
     std::erase(record.unfinished, repository);
     return ok();
@@ -173,7 +167,7 @@ Result<std::vector<Listed>> give_up_backups(Ledger& ledger, const Pruning& pruni
   for (const Listed& each : out) {
     std::erase_if(record.backups,
                   [&each](const KnownBackup& known) { return known.snapshot == each.snapshot; });
-    add_once(record.unfinished, each.repository);
+    record.add_unfinished(each.repository);
   }
   if (pruning.number != 0 && out.empty())
     return Error(Reason::kNotFound,
@@ -183,7 +177,7 @@ Result<std::vector<Listed>> give_up_backups(Ledger& ledger, const Pruning& pruni
 
 // Only the newest backup needs its bases, as the parents of the next one.
 Sweep plan_sweep(const Ledger& ledger, const Pruning& pruning) {
-  Sweep out{ledger, ledger.named_snapshots(), {}, pruning.is_full, ledger.record.has_lost_backups()};
+  Sweep out{ledger, ledger.named_snapshots(), {}, pruning.is_full};
   std::vector<Entry> newest =
       ledger.manifests.empty() ? std::vector<Entry>() : ledger.manifests.back().entries;
   for (const Entry& entry : newest)
@@ -218,6 +212,7 @@ rt::Task<Result<void>> prune(const Run& run, Ledger& ledger, Pruning pruning) {
   MK_CO_ASSIGN(const auto backups, give_up_backups(next, pruning, expiry_of(run, ledger)));
   MK_CO_TRY(co_await save_record(run, next.record));
   auto sweep = std::make_shared<Sweep>(plan_sweep(next, pruning));
+  sweep->running = run.id;
   const auto done = co_await run.blocking([sweep, backups]() -> Result<void> {
     const Catalog& catalog = sweep->ledger.catalog;
     MK_TRY(sweep->ledger.check_still_there());
@@ -240,11 +235,12 @@ rt::Task<Result<void>> make_room(const Run& run, Ledger& ledger, Pruning pruning
   }
 }
 
-// SFTP version 3 has no code for a full disk, so OpenSSH answers "Failure".
+// SFTP version 3 has no code for a full disk, so OpenSSH answers "Failure". No name of a repository has one
+// of these texts.
 bool mentions_room(const std::string& error) {
-  const std::string text = to_lower(error);
-  return std::ranges::any_of(std::array{"no space left", "quota", " is full", "failure", "minimum free"},
-                             [&text](const char* part) { return text.find(part) != std::string::npos; });
+  return std::ranges::any_of(
+      std::array{"o space left", "uota exceeded", "QuotaExceeded", " is full", "Failure", "minimum free"},
+      [&error](const char* part) { return error.find(part) != std::string::npos; });
 }
 
 bool has_filled(const Catalog& catalog, const std::string& error) {

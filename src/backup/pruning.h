@@ -14,8 +14,8 @@ struct Pruning {
   std::vector<Entry> in_use = {};  // by the running backup
 };
 
-// While a backup is missing or unreadable, retention deletes no backup, and no snapshot of a volume is
-// deleted, because that backup may name it.
+// While a backup is missing or unreadable, retention deletes no backup, and no data goes, because that backup
+// may need it.
 rt::Task<Result<void>> prune(const Run& run, Ledger& ledger, Pruning pruning);
 
 // Prunes, and then deletes weekly and monthly backups while the destination is full.

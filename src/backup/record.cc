@@ -13,12 +13,9 @@ namespace {
 // A record must fit into a ConfigMap.
 constexpr std::size_t kKnownBackupsMax = 5000, kCauseMax = 300, kNamedBackupsMax = 10;
 
-bool shares_a_backup(const DestinationRecord& record, const Listing& listing) {
-  return std::ranges::any_of(record.backups, [&listing](const KnownBackup& each) {
-    return std::ranges::count(listing.backups, each.snapshot, &Listed::snapshot) +
-               std::ranges::count(listing.unreadable, each.snapshot, &Listed::snapshot) >
-           0;
-  });
+bool is_listed(const KnownBackup& backup, const Listing& listing) {
+  return std::ranges::count(listing.backups, backup.snapshot, &Listed::snapshot) > 0 ||
+         std::ranges::count(listing.unreadable, backup.snapshot, &Listed::snapshot) > 0;
 }
 
 }  // namespace
@@ -31,6 +28,10 @@ const Damage* DestinationRecord::damage_of(const std::string& repository) const 
 void DestinationRecord::add_damage(const std::string& repository, const std::string& why) {
   if (damage_of(repository) == nullptr)
     damage.push_back({repository, to_valid_utf8(utf8_head(why, kCauseMax))});
+}
+
+void DestinationRecord::add_unfinished(const std::string& repository) {
+  if (std::ranges::count(unfinished, repository) == 0) unfinished.push_back(repository);
 }
 
 void DestinationRecord::clear_damage(const std::string& repository) {
@@ -84,13 +85,27 @@ void DestinationRecord::accept_loss() {
 }
 
 Result<DestinationRecord> identify(const std::vector<DestinationRecord>& known, const DestinationRecord& seen,
-                                   const Listing& listing) {
+                                   const Listing& listing, const std::vector<std::string>& addresses) {
   const auto is_here = [&seen](const DestinationRecord& each) {
     return each.address == seen.address && each.server == seen.server;
   };
-  auto found = std::ranges::find_if(known, [&](const DestinationRecord& each) {
-    return (!seen.identity.empty() && each.identity == seen.identity) || shares_a_backup(each, listing);
-  });
+  // The same repositories in another place are either moved or shared, and then have the newest backup, or
+  // else they are a copy.
+  const auto is_same = [&](const DestinationRecord& each) {
+    if (each.address != seen.address && std::ranges::count(addresses, each.address) > 0) return false;
+    return is_here(each) || each.cluster != seen.cluster || each.backups.empty() ||
+           is_listed(each.backups.back(), listing);
+  };
+  DestinationRecord out = seen;
+  auto found = known.end();
+  for (auto each = known.begin(); each != known.end(); ++each) {
+    const auto is_there = [&listing](const KnownBackup& backup) { return is_listed(backup, listing); };
+    if ((seen.identity.empty() || each->identity != seen.identity) &&
+        std::ranges::none_of(each->backups, is_there))
+      continue;
+    out.damage = each->damage;  // A copy has the damage of its original.
+    if (is_same(*each) && (found == known.end() || each->last_number > found->last_number)) found = each;
+  }
   if (listing.repositories.empty()) {
     for (const DestinationRecord& each : known) {
       const bool is_other_disk = each.mount_point == seen.mount_point && each.file_system != seen.file_system;
@@ -104,13 +119,17 @@ Result<DestinationRecord> identify(const std::vector<DestinationRecord>& known, 
     found = std::ranges::find_if(
         known, [&](const DestinationRecord& each) { return is_here(each) && each.backups.empty(); });
   }
-  DestinationRecord out = seen;
   if (found == known.end()) return out;
   out.name = found->name;
   out.last_number = found->last_number;
-  if (listing.repositories.empty()) return out;
   out.damage = found->damage;
   out.unfinished = found->unfinished;
+  // The repositories of the volumes may have outlived those of the site.
+  if (listing.repositories.empty()) {
+    std::erase_if(out.damage,
+                  [](const Damage& each) { return first_generation(each.repository) == kSiteRepository; });
+    return out;
+  }
   // A restored store knows nothing of what was made and deleted after its snapshot.
   if (found->cluster != seen.cluster) {
     std::ranges::copy_if(found->backups, std::back_inserter(out.backups),

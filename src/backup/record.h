@@ -63,6 +63,7 @@ struct DestinationRecord {
 
   const Damage* damage_of(const std::string& repository) const;
   void add_damage(const std::string& repository, const std::string& why);
+  void add_unfinished(const std::string& repository);
   void clear_damage(const std::string& repository);
   // The first generation from this one on that is not retired.
   std::string successor_of(std::string repository) const;
@@ -89,9 +90,10 @@ struct DestinationRecord {
 };
 
 // The record of the destination that is `seen` with this listing: a known one, or a new one without a name.
+// `addresses` are all destinations of this server.
 // kNotFound: the place is empty, and nothing shows that it is another disk than the one that had backups.
 Result<DestinationRecord> identify(const std::vector<DestinationRecord>& known, const DestinationRecord& seen,
-                                   const Listing& listing);
+                                   const Listing& listing, const std::vector<std::string>& addresses = {});
 
 // "backups 3, 4 and 7 are missing or unreadable"; "" if none is.
 std::string describe_lost(const DestinationRecord& record);

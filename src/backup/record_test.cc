@@ -37,6 +37,29 @@ TEST_CASE("an empty destination is new only if another file system is mounted in
   CHECK(identify(known, place("other"), {{"site"}, {{"cccccccc", 1}}})->name.empty());
 }
 
+TEST_CASE("a copy of a destination gets its own record, and a moved one keeps its record") {
+  std::vector known{with_two_backups()};
+  known[0].add_damage("volumes/a", "why");
+  DestinationRecord other = place("config");
+  other.address = "/mnt/other";
+  const Listing whole{{"site"}, {{"aaaaaaaa", 1}, {"bbbbbbbb", 2}}}, older{{"site"}, {{"aaaaaaaa", 1}}};
+  CHECK(identify(known, other, whole, {"/mnt/other"})->name == "known");
+  CHECK(identify(known, other, older, {"/mnt/other"})->name.empty());
+  CHECK(identify(known, other, whole, {"/mnt/usb", "/mnt/other"})->name.empty());
+  CHECK(identify(known, other, whole, {"/mnt/usb", "/mnt/other"})->needs_repair());
+}
+
+TEST_CASE("the damage of a volume outlives the loss of the site's repository") {
+  DestinationRecord record = with_two_backups();
+  record.add_damage("volumes/a", "why");
+  record.add_damage("site", "why");
+  record.compare({});
+  record.accept_loss();
+  const DestinationRecord next = *identify({record}, place(""), {});
+  CHECK(next.damage_of("volumes/a") != nullptr);
+  CHECK(next.damage_of("site") == nullptr);
+}
+
 TEST_CASE("a backup stays missing until it is back or its loss is accepted") {
   DestinationRecord record = with_two_backups();
   const Listing damaged{{"site"}, {}, {{"bbbbbbbb"}}};

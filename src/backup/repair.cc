@@ -101,6 +101,18 @@ Result<void> check_snapshots(const Catalog& catalog, const std::string& reposito
   return ok();
 }
 
+// The next backup may name such a snapshot again without a run of restic.
+Result<void> check_reusable(const Catalog& catalog, const Entry& entry) {
+  MK_ASSIGN(const auto files, catalog.snapshot_files(entry.repository));
+  MK_ASSIGN(const auto indexes, catalog.store().list(entry.repository + "/index"));
+  if (indexes.empty()) return Error(Reason::kInvalid, "it has no index");
+  const auto file = files.find(entry.snapshot);
+  if (file != files.end() &&
+      file->second.ends_with("/" + pki::sha256_hex(catalog.store().read(file->second).value_or(""))))
+    return ok();
+  return Error(Reason::kInvalid, "snapshot " + entry.snapshot + " cannot be read");
+}
+
 // restic stores again each file whose data its index lacks. Pruning deletes the snapshot.
 rt::Task<Result<void>> upload_again(const Run& run, const Ledger& ledger, std::vector<Entry> entries,
                                     std::string repository) {
@@ -170,6 +182,12 @@ rt::Task<Result<void>> find_missing_snapshots(const Run& run, Ledger& ledger) {
       if (!checked.ok() && checked.error().is(Reason::kInvalid))
         out.add_damage(repository, checked.error().message());
     }
+    for (const Entry& entry :
+         ledger.manifests.empty() ? std::vector<Entry>() : ledger.manifests.back().entries) {
+      const auto checked = entry.snapshot.empty() ? ok() : check_reusable(ledger.catalog, entry);
+      if (!checked.ok() && checked.error().is(Reason::kInvalid))
+        out.add_damage(entry.repository, checked.error().message());
+    }
     // Retired repositories matter only while a backup uses them.
     for (Damage& each : out.damage) {
       const auto is_in = [&each](const Listed& backup) { return backup.repository == each.repository; };
@@ -187,6 +205,8 @@ rt::Task<Result<void>> repair_damage(const Run& run, Ledger& ledger, std::vector
   for (const Damage& damage : std::vector(ledger.record.damage)) {
     if (damage.is_retired) continue;
     const std::string& repository = damage.repository;
+    ledger.record.add_unfinished(repository);
+    MK_CO_TRY(co_await save_record(run, ledger.record));
     auto done = co_await repair_repository_files(run, ledger, repository);
     if (done.ok()) done = co_await upload_again(run, ledger, entries, repository);
     if (done.ok()) done = co_await check_repository(run, ledger, repository, kAllData);

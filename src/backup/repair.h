@@ -17,7 +17,7 @@ rt::Task<Result<void>> check_repository(const Run& run, Ledger& ledger, std::str
 // no result.
 rt::Task<Result<void>> check_destination(const Run& run, Ledger& ledger, std::string part);
 
-// Notes as damaged each repository that lacks a snapshot of a backup.
+// Notes as damaged each repository that lacks a snapshot of a backup, or whose newest one is unreadable.
 rt::Task<Result<void>> find_missing_snapshots(const Run& run, Ledger& ledger);
 
 // Repairs each damaged repository, has its node upload again what is missing, and reads all of it. One that

@@ -126,14 +126,14 @@ ChosenBackup requested_part(Manifest manifest, const volumes::OperationSpec& req
   for (const auto* list : {&entries, &out.missing})
     for (const Entry& entry : *list) claims.insert(entry.claim);
   for (const Entry& entry : deleted) {
-    if (!claims.insert(entry.claim).second) continue;
-    if (out.has_only_deleted && entry.deleted_seconds == deleted.front().deleted_seconds)
+    const bool is_name_free = claims.insert(entry.claim).second;
+    if (is_name_free && out.has_only_deleted && entry.deleted_seconds == deleted.front().deleted_seconds)
       entries.push_back(entry);
     else
-      out.notes.push_back(
-          fmt::format("the deleted claim {0}/{1} is skipped; `mk backup restore --claim {0}/{1}` restores "
-                      "its copy of {2}",
-                      entry.ns, entry.claim, entry.time));
+      out.notes.push_back(fmt::format(
+          "{0} claim {1}/{2} is skipped; `mk backup restore --claim {1}/{2} --at {3}{4}` restores it",
+          is_name_free ? "the deleted" : "an earlier", entry.ns, entry.claim, entry.time,
+          is_name_free ? "" : " --as " + entry.claim + "-earlier"));
   }
   return out;
 }
@@ -151,8 +151,15 @@ Result<ChosenBackup> newest_with(const AllBackups& all, const volumes::Operation
   std::vector<std::string> notes = all.notes;
   std::string why;
   for (const Located& each : all.backups) {
-    if (!each.backup.fits({request.number, request.until})) continue;
-    auto manifest = each.catalog.load(each.backup);
+    // A later backup may have the last copy of a claim that was deleted by then.
+    const bool fits = each.backup.fits({request.number, request.until});
+    if (!fits && (request.number != 0 || request.claim.empty())) continue;
+    auto manifest = request.number == 0 ? load_freshest(all, each) : each.catalog.load(each.backup);
+    if (manifest.ok() && !fits) {
+      manifest->entries.clear();
+      manifest->omitted.clear();
+      std::erase_if(manifest->deleted, [&request](const Entry& entry) { return entry.time > request.until; });
+    }
     if (!manifest.ok()) {
       notes.push_back(
           fmt::format("backup {} could not be read: {}", each.backup.number, manifest.error().message()));
@@ -160,8 +167,9 @@ Result<ChosenBackup> newest_with(const AllBackups& all, const volumes::Operation
     }
     ChosenBackup part = requested_part(std::move(*manifest), request);
     if (why.empty() && !part.missing.empty()) why = part.missing.front().error;
-    if (part.manifest.entries.empty() || (found && part.has_only_deleted)) continue;
-    if (!found || newest_time(part.manifest) >= newest_time(found->manifest)) found = part;
+    if (part.manifest.entries.empty()) continue;
+    const std::string best = found ? newest_time(found->manifest) : "", time = newest_time(part.manifest);
+    if (!found || time > best || (time == best && !part.has_only_deleted)) found = part;
     if (!part.has_only_deleted) break;
   }
   if (found) {

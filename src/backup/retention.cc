@@ -23,6 +23,20 @@ bool is_last_of_period(std::set<std::string>& seen, const std::string& period, s
   return seen.size() < limit && seen.insert(period).second;
 }
 
+// A backup does not name a deleted claim if an earlier release has made it, or if the one before it was
+// missing. `latest` has the time of each volume's newest copy in the later backups.
+bool has_latest_copy(const Manifest& backup, std::map<std::string, std::string>& latest) {
+  constexpr char kNoneWanted[] = "~";  // sorts after every time
+  bool out = false;
+  for (const Entry* entry : backup.copies()) {
+    if (entry->volume.empty() || entry->time <= latest[entry->uid]) continue;
+    latest[entry->uid] = entry->time;
+    out = out || entry->deleted_seconds == 0;
+  }
+  for (const std::string& uid : backup.excluded) latest[uid] = kNoneWanted;
+  return out;
+}
+
 }  // namespace
 
 Retention retention_of(const instance::Options& options) {
@@ -41,9 +55,11 @@ Expiry apply_retention(const std::vector<Manifest>& all, const Retention& retent
   std::set<std::string> wanted;  // the volumes whose newest good copy is still to be found
   for (const Entry* entry : all.back().copies()) wanted.insert(first_generation(entry->repository));
   std::set<std::string> weeks, months;
+  std::map<std::string, std::string> latest;
   std::size_t own = 0;
   for (std::size_t i = all.size(); i-- > 0;) {
-    bool is_needed = false;
+    bool is_needed = has_latest_copy(all[i], latest) &&
+                     std::abs(made_at(all.back()) - made_at(all[i])) < kDeletedClaimSeconds;
     for (const Entry* entry : all[i].copies()) {
       const std::string volume = first_generation(entry->repository);
       if (!entry->inconsistency.empty() || !wanted.contains(volume)) continue;

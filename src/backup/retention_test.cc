@@ -48,6 +48,23 @@ TEST_CASE("copies in a damaged repository stay until the volume has one elsewher
   CHECK(apply_retention(all, retention).expired == Indexes{0, 1});
 }
 
+TEST_CASE("a backup stays for 30 days if no later one names its copy of a claim") {
+  std::vector<Manifest> all{backup_of("own"), {.time = after_hours(12), .cluster = "own"}};
+  all[0].entries[0].time = all[0].time;
+  const Retention retention{1, 0, 0, {"own"}};
+  CHECK(apply_retention(all, retention).expired.empty());
+  SECTION("it has expired") {
+    all[1].time = after_hours(std::int64_t{24} * 30);
+  }
+  SECTION("the claim has opted out") {
+    all[1].excluded = {"a"};
+  }
+  SECTION("the later one names it") {
+    keep_deleted_claims(all[1], all[0]);
+  }
+  CHECK(apply_retention(all, retention).expired == Indexes{0});
+}
+
 TEST_CASE("two years of backups leave the newest, 8 weeks and 12 months, whatever the clock does") {
   const std::int64_t jump = GENERATE(0, 24 * 3650, -24 * 3650);
   instance::Options options;

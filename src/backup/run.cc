@@ -18,6 +18,7 @@ namespace {
 
 using Action = restic::NodeJob::Action;
 
+constexpr auto kRetryPatience = std::chrono::minutes(2);
 constexpr auto kNodeSilenceMax = std::chrono::minutes(10);  // a pack may take long on a slow link
 
 rt::Task<Result<std::unique_ptr<net::RawStream>>> connect_to_node(const Run& run, std::string node) {
@@ -44,17 +45,22 @@ rt::Task<Result<void>> follow_messages(const Run& run, std::string node, restic:
     return std::ranges::find(entries, volume, &Entry::volume);
   };
   std::string cause;
+  rt::MonoTime failed_at = rt::MonoTime::max();  // of the last request
   // A node ends its job in time, unless it hangs or has an earlier release.
   const auto latest = run.server.process.clock->mono() + std::chrono::seconds(seconds + 30);
   for (;;) {
     if (seconds > 0 && run.server.process.clock->mono() > latest)
       co_return Error(Reason::kTimeout, restic::kOutOfTime);
+    // restic 0.18 can hang after a failed upload.
+    if (!cause.empty() && run.server.process.clock->mono() - kRetryPatience > failed_at)
+      co_return Error(Reason::kServiceUnavailable, cause);
     auto message = co_await rt::with_timeout(*run.server.process.clock, kNodeSilenceMax, channel.receive());
     if (!message) co_return Error(Reason::kTimeout, "node " + node + " has stopped answering");
     if (!message->ok()) co_return std::move(*message).error().wrap("node " + node);
     if (auto* request = std::get_if<restic::FileRequest>(&**message); request != nullptr && access) {
       const auto asked = std::make_shared<const restic::FileRequest>(std::move(*request));
       auto response = co_await run.blocking([access, asked] { return access->serve(*asked); });
+      failed_at = response.ok() ? rt::MonoTime::max() : run.server.process.clock->mono();
       if (!response.ok()) cause = "the destination fails: " + response.error().message();
       if (response.ok() && response->status == 400)
         cause = "the server has refused an upload: " + response->body;

@@ -38,6 +38,7 @@ struct Run {
   // gone.
   mutable std::string predecessor = {};
   mutable std::set<std::string> gone = {};
+  mutable std::set<std::string> silent = {};  // destinations that have not answered
 
   template <class Work>
   auto blocking(Work work) const {

@@ -131,18 +131,19 @@ class Saving {
   rt::Task<Result<void>> prepare() {
     const bool is_new = ledger_.listing.repositories.empty();
     if (!is_new) MK_CO_TRY(co_await find_missing_snapshots(run_, ledger_));
-    const bool is_full =
-        co_await run_.blocking([catalog = catalog_] { return catalog.destination().is_full(); });
-    if (is_full && !is_new) co_await free_room(false);
-    MK_CO_TRY(
-        co_await run_.blocking([catalog = catalog_] { return catalog.destination().check_writable(); }));
     if (record_.runs.size() >= kRecordedRunsMax) record_.runs.erase(record_.runs.begin());
     record_.runs.push_back(run_.id);
+    // Only a repaired repository can be pruned, and a repair needs some room.
+    const auto is_full = [catalog = catalog_] { return catalog.destination().is_full(); };
     if (record_.needs_repair()) {
+      if (co_await run_.blocking(is_full))
+        (void)co_await prune(run_, ledger_, {.is_full = true});  // free_room() logs a failure.
       MK_CO_ASSIGN(const Manifest wanted, co_await select());
-      MK_CO_TRY(co_await save_record(run_, record_));
       MK_CO_TRY(co_await repair_damage(run_, ledger_, wanted.entries));
     }
+    if (!is_new && co_await run_.blocking(is_full)) co_await free_room(false);
+    MK_CO_TRY(
+        co_await run_.blocking([catalog = catalog_] { return catalog.destination().check_writable(); }));
     site_ = ledger_.site_repository();
     if (const Damage* damage = record_.damage_of(site_))
       co_return Error(Reason::kServiceUnavailable,
@@ -216,6 +217,8 @@ class Saving {
     std::ranges::sort(failed, {}, [&](std::size_t i) { return earlier[wanted[i].repository].bytes; });
     for (const std::size_t i : failed) {
       std::vector<Entry> one{wanted[i]};
+      record_.add_unfinished(wanted[i].repository);
+      (void)co_await save_record(run_, record_);  // Pruning repeats it.
       co_await save_entries(run_, catalog_, one, earlier);
       manifest_.entries[i] = one.front();
       if (mentions_room(one.front().error)) co_return co_await free_room(false);
@@ -251,8 +254,7 @@ class Saving {
       return saved;
     };
     auto saved = co_await run_.blocking(save);
-    if (!saved.ok() && std::ranges::count(record_.unfinished, site_) == 0)
-      record_.unfinished.push_back(site_);
+    if (!saved.ok()) record_.add_unfinished(site_);
     if (!saved.ok() && co_await is_filled(saved.error().message())) {
       co_await free_room(true);
       saved = co_await run_.blocking(save);
@@ -277,7 +279,6 @@ class Saving {
     const Pruning pruning{.drops_one = drops_one, .in_use = manifest_.entries};
     if (const auto freed = co_await make_room(run_, ledger_, pruning); !freed.ok())
       Log("node").warn("cannot make room for a backup", "error", freed.error().message());
-    if (std::ranges::count(record_.runs, run_.id) == 0) record_.runs.push_back(run_.id);
   }
 
   const Run& run_;

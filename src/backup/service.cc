@@ -10,6 +10,7 @@
 #include "mk/api/resource.h"
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
+#include "mk/backup/object_report.h"
 #include "mk/base/files.h"
 #include "mk/base/ids.h"
 #include "mk/base/log.h"
@@ -186,7 +187,9 @@ class BackupService : public Service {
   rt::Task<Result<api::Json>> cancel_jobs(const Run& run) {
     std::vector<std::string> cancelled, operations;
     for (const auto& job : jobs_) {
-      if (!job->waits() || (job->is_urgent() && job->request.has_begun)) continue;
+      if (!job->waits() ||
+          (job->is_urgent() && job->request.has_begun && job->request.verb != kRestoreObjectsVerb))
+        continue;
       job->request.is_withdrawn = true;
       cancelled.push_back("the job `" + job->request.verb + "`");
       if (job != running_) job->result = Error(Reason::kConflict, kCancelledJob);
@@ -342,7 +345,8 @@ class BackupService : public Service {
   rt::Task<> run_request(const Run& run, std::shared_ptr<Job> job) {
     running_ = job;
     own_plea_ = job->is_urgent() ? Plea::kYield : Plea::kNone;
-    job->result = co_await run_job(run, run_requested_job(run, status_, job->request), job->is_urgent());
+    job->result = co_await run_job(run, run_requested_job(run, status_, job->request),
+                                   job->is_urgent() || job->request.verb == "delete");
     running_ = nullptr;
     job_ended_.notify_all();
     pending_at_ = clock().mono();

@@ -48,10 +48,8 @@ Result<Manifest> download_site(const instance::Options& options, const Choice& c
     return std::move(restored).error().wrap(
         fmt::format("backup {} could not be read; --number chooses another", backup.number));
   password = catalog.destination().password_of(backup.repository);
-  MK_ASSIGN(const std::string text, read_file(directory + "/" + kManifestFile));
-  MK_ASSIGN(const api::Json json, api::parse_json(text));
   ChosenBackup chosen;
-  MK_ASSIGN(chosen.manifest, Manifest::from_json(json));
+  MK_ASSIGN(chosen.manifest, choice.number == 0 ? load_freshest(all, *found) : catalog.load(backup));
   if (choice.number == 0) prefer_consistent(all, chosen);
   for (const std::string& note : chosen.notes) fmt::print("note: {}\n", note);
   return std::move(chosen.manifest);

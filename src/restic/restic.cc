@@ -1,13 +1,16 @@
 #include "mk/restic/restic.h"
 
 #include <fmt/core.h>
+#include <sys/statvfs.h>
 
 #include <algorithm>
+#include <map>
 
 #include "child.h"
 #include "mk/api/json.h"
 #include "mk/api/record.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/base/utf8.h"
 #include "mk/rt/process.h"
 
@@ -64,6 +67,40 @@ Error error_of(const std::string& verb, const ChildExit& exit) {
   return Error(reason, fmt::format("restic {} failed with exit code {}: {}", verb, exit.code, why));
 }
 
+constexpr std::string_view kLocalPrefix = "local:";
+
+// restic 0.17 and later repeat a failed access for 15 minutes, as a network needs. A disk does not recover
+// so.
+struct Retries {
+  std::map<std::string, int> counts;  // by access, such as "Load(<data/0123456789>, 0, 0)"
+  std::string failure;
+
+  void read(std::string_view line) {
+    constexpr int kRetriesMax = 4;
+    const auto at = line.find(" returned error, retrying");
+    if (at != std::string_view::npos && failure.empty() &&
+        ++counts[std::string(line.substr(0, at))] >= kRetriesMax)
+      failure = to_valid_utf8(utf8_head(line, kMessageMax));
+  }
+};
+
+// restic 0.18 can hang after a write to a directory has failed, and prints nothing.
+std::function<std::string()> stop_on_full_disk(const Repository& repository,
+                                               std::shared_ptr<Control> control) {
+  using Clock = std::chrono::steady_clock;
+  constexpr std::uint64_t kTwoPacks = 40 << 20;
+  constexpr auto kPatience = std::chrono::seconds(20);
+  if (!repository.location.starts_with(kLocalPrefix)) return nullptr;
+  return [=, path = repository.location.substr(kLocalPrefix.size()), moved_at = Clock::now(),
+          done = std::int64_t{0}]() mutable {
+    struct statvfs disk {};
+    if (std::exchange(done, control->done) != control->done) moved_at = Clock::now();
+    const bool hangs = Clock::now() - moved_at > kPatience && sys::statvfs(path, &disk) == 0 &&
+                       std::uint64_t{disk.f_bavail} * disk.f_frsize < kTwoPacks;
+    return hangs ? "the disk of " + path + " is full" : std::string();
+  };
+}
+
 }  // namespace
 
 struct Restic::Call {
@@ -74,6 +111,7 @@ struct Restic::Call {
   std::string* unread = nullptr;  // a backup that lacks files succeeds, and says why here
   std::function<std::string()> why_stop = nullptr;
   std::function<void(std::string_view)> read_bytes = nullptr;
+  bool gives_up = false;           // A file of a directory that keeps failing ends the command.
   LineReader read_line = nullptr;  // instead of read_message
 };
 
@@ -114,11 +152,18 @@ Result<std::string> Restic::run(const Call& call) const {
       call.read_message(*message);
     }
   };
+  Retries retries;
   const auto start = [&](const std::vector<std::string>& arguments) {
     Child child{
         {program},      environment_of(repository_), call.directory, call.confined, read_line, call.why_stop,
         call.read_bytes};
     child.read_error = read_error_;
+    if (call.gives_up && repository_.location.starts_with(kLocalPrefix)) {
+      child.read_error = [&retries](std::string_view line) { retries.read(line); };
+      child.why_stop = [&] {
+        return retries.failure.empty() && call.why_stop ? call.why_stop() : retries.failure;
+      };
+    }
     child.argv.insert(child.argv.end(), repository_.flags.begin(), repository_.flags.end());
     if (cache_.empty())
       child.argv.emplace_back("--no-cache");
@@ -127,7 +172,11 @@ Result<std::string> Restic::run(const Call& call) const {
     child.argv.insert(child.argv.end(), arguments.begin(), arguments.end());
     return run_child(child, *control_);
   };
-  MK_ASSIGN(ChildExit exit, start(call.arguments));
+  auto first = start(call.arguments);
+  if (!first.ok() && !retries.failure.empty())
+    return Error(Reason::kInternalError,
+                 fmt::format("restic {} failed: {}", call.arguments.front(), retries.failure));
+  MK_ASSIGN(ChildExit exit, std::move(first));
   if (exit.code != 0 && error_of("", exit).is(Reason::kConflict)) {
     MK_TRY(start({"unlock"}));  // removes only the locks of programs that have ended
     output.clear();
@@ -175,6 +224,8 @@ Result<Saved> Restic::backup(const BackupRequest& request) const {
             request.directory,
             request.confined,
             &out.unread};
+  call.why_stop = stop_on_full_disk(repository_, control_);
+  call.gives_up = true;
   for (const std::string& tag : request.tags) call.arguments.push_back("--tag=" + tag);
   call.arguments.insert(call.arguments.end(), request.flags.begin(), request.flags.end());
   call.arguments.insert(call.arguments.end(), request.paths.begin(), request.paths.end());
@@ -210,7 +261,7 @@ Result<std::vector<Snapshot>> Restic::snapshots() const {
 }
 
 Result<std::string> Restic::read(const std::string& snapshot, const std::string& path) const {
-  return run({{"dump", "--no-lock", "--quiet", snapshot, path}});
+  return run({.arguments = {"dump", "--no-lock", "--quiet", snapshot, path}, .gives_up = true});
 }
 
 Result<void> Restic::list(const std::string& snapshot, const std::string& path, bool is_recursive,
@@ -245,14 +296,14 @@ Result<void> Restic::diff(const std::string& from, const std::string& to,
 }
 
 Result<void> Restic::prune(bool repacks) const {
-  Call call{{"prune", "--quiet"}};
+  Call call{.arguments = {"prune", "--quiet"}, .gives_up = true};
   if (!repacks) call.arguments.emplace_back("--max-repack-size=0");
   MK_TRY(run(call));
   return ok();
 }
 
 Result<void> Restic::check(const std::string& part) const {
-  Call call{{"check", "--quiet"}};
+  Call call{.arguments = {"check", "--quiet"}, .gives_up = true};
   if (!part.empty()) call.arguments.push_back("--read-data-subset=" + part);
   MK_TRY(run(call));
   return ok();

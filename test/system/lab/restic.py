@@ -4,6 +4,7 @@ import hashlib
 import os
 import pathlib
 import subprocess
+import tempfile
 
 
 def flip_bit(path):
@@ -26,9 +27,11 @@ def dump(program, destination, password, repository, snapshot, path):
     if not repository.startswith("site"):
         password = hashlib.sha256(f"{password}/{repository}".encode()).hexdigest()
     variables = {"RESTIC_REPOSITORY": str(pathlib.Path(destination, repository)), "RESTIC_PASSWORD": password}
-    try:
-        done = subprocess.run([program, "--no-cache", "--no-lock", "dump", snapshot, path], env=os.environ | variables,
-                              capture_output=True, timeout=60, check=False)
-    except subprocess.TimeoutExpired:  # restic 0.17 and later repeat a failed read for 15 minutes.
-        return None
-    return done.stdout if done.returncode == 0 else None
+    with tempfile.TemporaryFile() as output:
+        with subprocess.Popen([program, "--no-cache", "--no-lock", "dump", snapshot, path], env=os.environ | variables,
+                              stdout=output, stderr=subprocess.PIPE) as process:
+            # restic would repeat a failed read for up to 15 minutes.
+            if any(b"returned error, retrying" in line for line in process.stderr):
+                process.kill()
+        output.seek(0)
+        return output.read() if process.returncode == 0 else None
