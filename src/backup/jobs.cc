@@ -248,7 +248,6 @@ rt::Task<Result<api::Json>> restore_node(const Run& run, Status& status, Request
     const auto waiting = std::ranges::find(status.images, entry.node, &Entry::node);
     if (entry.volume.empty()) entry.error = waiting == status.images.end() ? "" : waiting->error;
   }
-  missing.entries.insert(missing.entries.end(), chosen.missing.begin(), chosen.missing.end());
   co_return co_await follow_operations(run, request, std::move(missing.operations),
                                        std::move(missing.entries));
 }

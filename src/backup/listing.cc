@@ -53,6 +53,23 @@ api::Json describe_all(const AllBackups& all, const std::vector<DestinationRecor
   return api::JsonObject{{"items", std::move(items)}, {"notes", api::texts(all.notes)}};
 }
 
+// Numbers give the order within a destination, and times that between destinations, because a restored store
+// may have used a number again. `added` has the oldest first, and the others the newest.
+std::vector<Located> interleave(const std::vector<Located>& others, const Catalog& catalog,
+                                const std::vector<Listed>& added) {
+  std::vector<Located> out;
+  auto other = others.begin();
+  for (auto each = added.rbegin(); each != added.rend(); ++each) {
+    for (; other != others.end() &&
+           std::tie(other->backup.time, other->backup.number) > std::tie(each->time, each->number);
+         ++other)
+      out.push_back(*other);
+    out.push_back({catalog, *each});
+  }
+  out.insert(out.end(), other, others.end());
+  return out;
+}
+
 // A destination that hangs must not keep a restore from the others. Its thread ends with its own timeout.
 rt::Task<Result<void>> check_answers(const Run& run, std::string address) {
   constexpr auto kPatience = std::chrono::seconds(25);
@@ -71,6 +88,13 @@ rt::Task<Result<void>> check_answers(const Run& run, std::string address) {
 
 }  // namespace
 
+std::span<const Located> AllBackups::before(const Manifest& manifest) const {
+  const auto found = std::ranges::find_if(backups, [&manifest](const Located& each) {
+    return each.backup.order() == std::tie(manifest.number, manifest.time);
+  });
+  return {found == backups.end() ? found : found + 1, backups.end()};
+}
+
 Result<AllBackups> find_backups(const instance::Options& options, const std::string& scratch,
                                 const std::string& cache, const std::shared_ptr<restic::Control>& control) {
   MK_TRY(check_backups_on(options));
@@ -87,14 +111,12 @@ Result<AllBackups> find_backups(const instance::Options& options, const std::str
       out.notes.push_back(address + " could not be read: " + listing.error().message());
       continue;
     }
-    for (const Listed& each : listing->backups) out.backups.push_back({*catalog, each});
+    out.backups = interleave(out.backups, *catalog, listing->backups);
     for (const Listed& each : listing->unreadable)
       out.notes.push_back(
           fmt::format("the backup with the snapshot {} in {} could not be read", each.snapshot, address));
   }
   if (errors.size() == options.backup_destinations.size()) return errors.front();
-  std::ranges::stable_sort(out.backups, std::greater(),
-                           [](const Located& each) { return each.backup.order(); });
   return out;
 }
 
@@ -126,10 +148,8 @@ rt::Task<Result<AllBackups>> find_backups(const Run& run) {
 Result<Manifest> load_freshest(const AllBackups& all, const Located& chosen) {
   MK_ASSIGN(Manifest out, chosen.catalog.load(chosen.backup));
   std::set<std::string> seen{chosen.catalog.destination().text()};
-  for (const auto& [catalog, backup] : all.backups) {
-    if (backup.site != out.site || backup.number >= out.number ||
-        !seen.insert(catalog.destination().text()).second)
-      continue;
+  for (const auto& [catalog, backup] : all.before(out)) {
+    if (backup.site != out.site || !seen.insert(catalog.destination().text()).second) continue;
     std::map<std::string, Entry> copies;
     const Manifest manifest = catalog.load(backup).value_or(Manifest());
     for (const Entry& entry : manifest.entries)
@@ -148,7 +168,15 @@ rt::Task<Result<Catalog>> open_catalog_with(const Run& run, Entry entry) {
   Error failure(Reason::kNotFound,
                 fmt::format("no destination has the snapshot {} of repository {}; is its disk mounted?",
                             entry.snapshot, entry.repository));
-  for (const std::string& address : run.server.options.backup_destinations) {
+  // A destination that began as a copy of another one may have the same snapshot.
+  MK_CO_ASSIGN(const auto records, co_await read_records(run, true));
+  std::vector<std::string> addresses = run.server.options.backup_destinations;
+  std::ranges::stable_partition(addresses, [&](const std::string& address) {
+    return std::ranges::none_of(records, [&](const DestinationRecord& each) {
+      return each.address == address && each.damage_of(entry.repository) != nullptr;
+    });
+  });
+  for (const std::string& address : addresses) {
     const auto answered = co_await check_answers(run, address);
     auto catalog = answered.ok() ? co_await run.open_catalog(address) : Result<Catalog>(answered.error());
     Result<bool> has_it = catalog.ok() ? Result<bool>(false) : catalog.error();

@@ -1,5 +1,7 @@
 #pragma once
 
+#include <span>
+
 #include "run.h"
 
 // The backups of all destinations. Their numbers are unique, so a number also selects a destination.
@@ -13,6 +15,8 @@ struct Located {
 struct AllBackups {
   std::vector<Located> backups = {};    // the newest first
   std::vector<std::string> notes = {};  // about the destinations and backups that could not be read
+
+  std::span<const Located> before(const Manifest& manifest) const;
 };
 
 // It fails only if no destination can be read. It needs no turn.

@@ -28,6 +28,7 @@ struct Entry {
   api::Json volume_object = {}, claim_object = {};  // the claim's is null if the volume was not bound
   std::int64_t lost_count = 0;                      // as in a volumes::Item
   std::vector<std::string> lost_files = {};
+  std::string index_digest = {};  // of the names of the repository's indexes, after this backup
   bool is_external = false;  // It was read through a pod's mount, and can be restored only to a new claim.
 
   std::string subject() const;  // "volume claim shop/db", or "images of node till"
@@ -60,6 +61,7 @@ struct Entry {
     field("deletedSeconds", &Entry::deleted_seconds);
     field("lostCount", &Entry::lost_count);
     field("lostFiles", &Entry::lost_files);
+    field("indexDigest", &Entry::index_digest);
     field("external", &Entry::is_external);
   }
 };

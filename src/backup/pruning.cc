@@ -161,6 +161,7 @@ Result<std::vector<Listed>> give_up_backups(Ledger& ledger, const Pruning& pruni
     if (pruning.number == 0 || known.number != pruning.number || known.presence == Presence::kPresent)
       continue;
     const auto file = std::ranges::find(listing.unreadable, known.snapshot, &Listed::snapshot);
+    record.runs.clear();  // Its data stays, as after accept_loss().
     out.push_back(file == listing.unreadable.end() ? Listed{known.snapshot} : *file);
     if (file != listing.unreadable.end()) listing.unreadable.erase(file);
   }

@@ -78,6 +78,7 @@ void DestinationRecord::compare(const Listing& listing) {
 }
 
 void DestinationRecord::accept_loss() {
+  if (has_lost_backups()) runs.clear();  // One of them may have made a backup that is lost.
   std::erase_if(backups, [](const KnownBackup& each) { return each.presence == Presence::kMissing; });
   for (KnownBackup& each : backups)
     if (each.is_lost()) each.presence = Presence::kAccepted;
@@ -130,10 +131,13 @@ Result<DestinationRecord> identify(const std::vector<DestinationRecord>& known, 
                   [](const Damage& each) { return first_generation(each.repository) == kSiteRepository; });
     return out;
   }
-  // A restored store knows nothing of what was made and deleted after its snapshot.
+  // A restored store knows nothing of what was made and deleted after its snapshot. Retention deletes no
+  // backup without a later one.
   if (found->cluster != seen.cluster) {
-    std::ranges::copy_if(found->backups, std::back_inserter(out.backups),
-                         [](const KnownBackup& each) { return each.presence != Presence::kPresent; });
+    const std::int64_t newest = listing.backups.empty() ? 0 : listing.backups.back().number;
+    std::ranges::copy_if(found->backups, std::back_inserter(out.backups), [&](const KnownBackup& each) {
+      return each.presence != Presence::kPresent || each.number > newest;
+    });
     return out;
   }
   out.backups = found->backups;

@@ -86,6 +86,10 @@ TEST_CASE("a restored store keeps the known damage, and gives up no snapshot") {
   record.compare(later);
   CHECK(!record.has_lost_backups());
   CHECK(record.needs_repair());
+  const Listing earlier{{"site"}, {{"aaaaaaaa", 1}}};
+  DestinationRecord shortened = *identify({known}, seen, earlier);
+  shortened.compare(earlier);
+  CHECK(shortened.has_lost_backups());
   CHECK(record.runs.size() + record.expired.size() == 0);
 }
 

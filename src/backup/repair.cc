@@ -104,8 +104,6 @@ Result<void> check_snapshots(const Catalog& catalog, const std::string& reposito
 // The next backup may name such a snapshot again without a run of restic.
 Result<void> check_reusable(const Catalog& catalog, const Entry& entry) {
   MK_ASSIGN(const auto files, catalog.snapshot_files(entry.repository));
-  MK_ASSIGN(const auto indexes, catalog.store().list(entry.repository + "/index"));
-  if (indexes.empty()) return Error(Reason::kInvalid, "it has no index");
   const auto file = files.find(entry.snapshot);
   if (file != files.end() &&
       file->second.ends_with("/" + pki::sha256_hex(catalog.store().read(file->second).value_or(""))))
@@ -151,7 +149,10 @@ rt::Task<Result<void>> check_repository(const Run& run, Ledger& ledger, std::str
     return checked.error().message();
   });
   if (!damage.ok()) co_return Error(damage.error()).wrap("repository " + repository);
-  if (!damage->empty()) ledger.record.add_damage(repository, *damage);
+  if (!damage->empty()) {
+    Log("node").warn("a backup repository is damaged", "repository", repository, "error", *damage);
+    ledger.record.add_damage(repository, *damage);
+  }
   if (damage->empty() && part == kAllData) ledger.record.clear_damage(repository);
   co_return ok();
 }

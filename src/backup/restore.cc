@@ -149,7 +149,7 @@ std::string newest_time(const Manifest& manifest) {
 Result<ChosenBackup> newest_with(const AllBackups& all, const volumes::OperationSpec& request) {
   std::optional<ChosenBackup> found;
   std::vector<std::string> notes = all.notes;
-  std::string why;
+  std::vector<Entry> missing;  // in the newest backup that knows of any
   for (const Located& each : all.backups) {
     // A later backup may have the last copy of a claim that was deleted by then.
     const bool fits = each.backup.fits({request.number, request.until});
@@ -166,17 +166,22 @@ Result<ChosenBackup> newest_with(const AllBackups& all, const volumes::Operation
       continue;
     }
     ChosenBackup part = requested_part(std::move(*manifest), request);
-    if (why.empty() && !part.missing.empty()) why = part.missing.front().error;
+    if (missing.empty()) missing = part.missing;
     if (part.manifest.entries.empty()) continue;
     const std::string best = found ? newest_time(found->manifest) : "", time = newest_time(part.manifest);
     if (!found || time > best || (time == best && !part.has_only_deleted)) found = part;
     if (!part.has_only_deleted) break;
   }
   if (found) {
+    for (const Entry& entry : missing)
+      if (std::ranges::count(found->manifest.entries, entry.claim, &Entry::claim) +
+              std::ranges::count(found->missing, entry.claim, &Entry::claim) ==
+          0)
+        found->missing.push_back(entry);
     found->notes.insert(found->notes.begin(), notes.begin(), notes.end());
     return std::move(*found);
   }
-  if (!why.empty()) notes.push_back(why);
+  if (!missing.empty()) notes.push_back(missing.front().error);
   const std::string what = !request.node.empty()   ? "data of node " + request.node
                            : request.claim.empty() ? "a claim of namespace " + request.ns
                                                    : "the claim " + request.ns + "/" + request.claim;
@@ -236,6 +241,12 @@ rt::Task<Result<ChosenBackup>> choose_backup(const Run& run, volumes::OperationS
   co_return co_await run.blocking([all, records, spec]() -> Result<ChosenBackup> {
     MK_ASSIGN(ChosenBackup out, newest_with(all, spec));
     if (spec.number == 0) prefer_consistent(all, out);
+    for (const Entry& entry : out.manifest.entries)
+      if (!entry.error.empty() && !entry.volume.empty())
+        out.notes.push_back(
+            fmt::format("{} gets its data of {}, which may not fit that of other claims, because backup {} "
+                        "could not save it",
+                        entry.subject(), entry.time, out.manifest.number));
     for (const DestinationRecord& record : records) {
       if (spec.number == 0 && record.has_lost_backups()) out.notes.push_back(describe_lost(record));
       const bool is_its_backup =
@@ -254,8 +265,8 @@ void prefer_consistent(const AllBackups& all, ChosenBackup& out) {
   std::map<std::string, Entry*> torn;  // by the uid of the volume
   for (Entry& entry : out.manifest.entries)
     if (!entry.inconsistency.empty() && !entry.uid.empty()) torn[entry.uid] = &entry;
-  for (auto each = all.backups.begin(); each != all.backups.end() && !torn.empty(); ++each) {
-    if (each->backup.number >= out.manifest.number) continue;
+  const auto older = all.before(out.manifest);
+  for (auto each = older.begin(); each != older.end() && !torn.empty(); ++each) {
     const Manifest earlier = each->catalog.load(each->backup).value_or(Manifest());
     for (const Entry& entry : earlier.entries) {
       if (entry.snapshot.empty() || !entry.inconsistency.empty() || !torn.contains(entry.uid)) continue;
@@ -298,7 +309,16 @@ rt::Task<Result<Missing>> mark_missing(const Run& run, Manifest manifest, std::s
     const Hold hold = hold_of(volume);
     const bool is_of_node =
         node.empty() || data_node(volume) == node || (hold.from == node && hold.is_on_new_machine);
-    if ((saved == by_uid.end() && !starts_empty) || !is_of_node) continue;
+    if (!is_of_node) continue;
+    if (saved == by_uid.end() && !starts_empty) {
+      if (node.empty()) continue;
+      const bool is_lost = volume.annotation(kLocalPathData) == kDataMissing || is_withheld(volume, node);
+      Entry& lacking = out.entries.emplace_back(entry_of(volume));
+      (is_lost ? lacking.error : lacking.skipped) =
+          fmt::format("backup {} has no copy of it from this node; `mk backup history` lists any others",
+                      manifest.number);
+      continue;
+    }
     MK_CO_TRY(
         co_await mark_volume(run, volume, saved == by_uid.end() ? entry_of(volume) : saved->second, out));
   }

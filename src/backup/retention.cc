@@ -33,7 +33,7 @@ bool has_latest_copy(const Manifest& backup, std::map<std::string, std::string>&
     latest[entry->uid] = entry->time;
     out = out || entry->deleted_seconds == 0;
   }
-  for (const std::string& uid : backup.excluded) latest[uid] = kNoneWanted;
+  for (const Omission& each : backup.omitted) latest[each.uid] = kNoneWanted;
   return out;
 }
 
@@ -80,7 +80,7 @@ Expiry apply_retention(const std::vector<Manifest>& all, const Retention& retent
 }
 
 void keep_deleted_claims(Manifest& next, const Manifest& previous) {
-  std::set<std::string> present(next.excluded.begin(), next.excluded.end()), unclaimed;
+  std::set<std::string> present, unclaimed;
   for (const Entry& entry : next.entries)
     (entry.claim_object.is_null() ? unclaimed : present).insert(entry.uid);
   for (const Omission& each : next.omitted) present.insert(each.uid);

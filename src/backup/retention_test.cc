@@ -57,7 +57,7 @@ TEST_CASE("a backup stays for 30 days if no later one names its copy of a claim"
     all[1].time = after_hours(std::int64_t{24} * 30);
   }
   SECTION("the claim has opted out") {
-    all[1].excluded = {"a"};
+    all[1].omitted = {{.uid = "a"}};
   }
   SECTION("the later one names it") {
     keep_deleted_claims(all[1], all[0]);
@@ -102,9 +102,12 @@ TEST_CASE("the last copy of a deleted claim stays for 30 days, and a jump of the
   };
   CHECK(runs_kept(12) == 60);
   CHECK(runs_kept(std::int64_t{24} * 365) == 5);
-  Manifest opted_out{.excluded = {"a"}}, same = backup_of("own");
+  Manifest opted_out{.omitted = {{.uid = "a"}}}, same = backup_of("own");
   keep_deleted_claims(opted_out, backup_of("own"));
   keep_deleted_claims(same, backup_of("own"));
+  Manifest released{.excluded = {"a"}};
+  keep_deleted_claims(released, backup_of("own"));
+  CHECK(released.deleted.size() == 1);
   CHECK(opted_out.deleted.size() + same.deleted.size() == 0);
 }
 

@@ -86,6 +86,21 @@ rt::Task<Result<void>> save_cluster(const Run& run, std::string directory) {
 
 constexpr std::size_t kRecordedRunsMax = 200;
 
+Result<std::string> index_digest(const Catalog& catalog, const std::string& repository) {
+  MK_ASSIGN(const auto files, catalog.store().list(repository + "/index"));
+  std::set<std::string> lines;
+  for (const FileStore::File& file : files) lines.insert(fmt::format("{} {}", file.name, file.size));
+  return pki::sha256_hex(join({lines.begin(), lines.end()}, "\n")).substr(0, 16);
+}
+
+// Without a fingerprint, restic runs and stores again what a lost index has named.
+std::map<std::string, Entry> with_checked_indexes(const Catalog& catalog,
+                                                  std::map<std::string, Entry> earlier) {
+  for (auto& [repository, entry] : earlier)
+    if (index_digest(catalog, repository).value_or("none") != entry.index_digest) entry.fingerprint.clear();
+  return earlier;
+}
+
 // One attempt to make a backup in one destination.
 class Saving {
  public:
@@ -104,6 +119,11 @@ class Saving {
     MK_CO_TRY(co_await run_.blocking([parent = parent_] { return remove_tree(parent); }));
     MK_CO_TRY(co_await save_cluster(run_, directory_));
     MK_CO_ASSIGN(manifest_, co_await select());
+    // restic reuses what a repository has without reading it, so a damaged one gets no new backup.
+    for (Entry& entry : manifest_.entries)
+      if (const Damage* damage = record_.damage_of(entry.repository);
+          damage != nullptr && entry.error.empty())
+        entry.error = "its repair must be repeated: " + describe_damage(*damage);
     const std::set<std::string> unfinished(record_.unfinished.begin(), record_.unfinished.end());
     for (const Entry& entry : manifest_.entries)
       if (entry.error.empty() && !unfinished.contains(entry.repository))
@@ -165,7 +185,7 @@ class Saving {
     co_return ok();
   }
 
-  // restic reuses what a repository has without reading it, so a damaged one gets no new snapshot.
+  // Each entry gets the present generation of its repository.
   rt::Task<Result<Manifest>> select() {
     MK_CO_ASSIGN(Manifest out, co_await select_entries(run_));
     std::map<std::string, std::string> generations;
@@ -175,9 +195,6 @@ class Saving {
     for (Entry& entry : out.entries) {
       entry.repository =
           record_.successor_of(generations.try_emplace(entry.repository, entry.repository).first->second);
-      if (const Damage* damage = record_.damage_of(entry.repository);
-          damage != nullptr && entry.error.empty())
-        entry.error = "its repair must be repeated: " + describe_damage(*damage);
     }
     co_return out;
   }
@@ -187,6 +204,8 @@ class Saving {
     for (const Entry& entry : previous_.entries)
       if (!entry.snapshot.empty() && record_.damage_of(entry.repository) == nullptr)
         earlier[entry.repository] = entry;
+    earlier = co_await run_.blocking(
+        [catalog = catalog_, earlier] { return with_checked_indexes(catalog, earlier); });
     const std::vector<Entry> wanted = manifest_.entries;
     std::vector<Entry>& entries = manifest_.entries;
     co_await save_entries(run_, catalog_, entries, earlier);
@@ -230,6 +249,8 @@ class Saving {
     MK_TRY(ledger.check_still_there());
     const auto named = ledger.named_snapshots();
     for (Entry& entry : entries) {
+      if (!entry.fingerprint.empty())
+        entry.index_digest = index_digest(ledger.catalog, entry.repository).value_or("");
       const auto known = named.find(entry.repository);
       if (entry.snapshot.empty() || (known != named.end() && known->second.contains(entry.snapshot)))
         continue;

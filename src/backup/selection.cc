@@ -87,7 +87,9 @@ rt::Task<Result<void>> select_volume(const Run& run, api::Object volume, ClaimNo
       claim ? claim_nodes[entry.ns + "/" + entry.claim] : std::set<std::string>();
   if (wish == "false") {
     if (is_wanted) manifest.excluded.push_back(entry.uid);
-    manifest.omitted.push_back(omission_of(entry, Omission::Kind::kOptedOut, std::string(kOptedOut)));
+    // Without its claim, which may have opted in, the volume counts as deleted.
+    if (claim)
+      manifest.omitted.push_back(omission_of(entry, Omission::Kind::kOptedOut, std::string(kOptedOut)));
     co_return ok();
   }
   entry.is_external = granted == "true" && is_external(volume);

@@ -29,6 +29,22 @@ std::string present_cluster_id(const instance::Options& options) {
   return std::string(trim(read_file(options.paths().cluster_id()).value_or("")));
 }
 
+// The subjects of the entries whose snapshots no destination has.
+std::vector<std::string> lost_entries(const AllBackups& all, const Manifest& manifest) {
+  std::map<std::string, Catalog> catalogs;
+  for (const Located& each : all.backups)
+    catalogs.try_emplace(each.catalog.destination().text(), each.catalog);
+  std::vector<std::string> out;
+  for (const Entry& entry : manifest.entries) {
+    const auto has_it = [&entry](const auto& each) {
+      const auto files = each.second.snapshot_files(entry.repository);
+      return files.ok() && files->contains(entry.snapshot);
+    };
+    if (!entry.snapshot.empty() && std::ranges::none_of(catalogs, has_it)) out.push_back(entry.subject());
+  }
+  return out;
+}
+
 Result<Manifest> download_site(const instance::Options& options, const Choice& choice,
                                const std::string& directory, std::string& password) {
   MK_TRY(check_settings(options));
@@ -52,6 +68,14 @@ Result<Manifest> download_site(const instance::Options& options, const Choice& c
   MK_ASSIGN(chosen.manifest, choice.number == 0 ? load_freshest(all, *found) : catalog.load(backup));
   if (choice.number == 0) prefer_consistent(all, chosen);
   for (const std::string& note : chosen.notes) fmt::print("note: {}\n", note);
+  const auto lost = lost_entries(all, chosen.manifest);
+  if (!lost.empty() && choice.number == 0)
+    return Error(Reason::kNotFound, fmt::format("the destination has lost the data of {} in backup {}. "
+                                                "Nothing was changed. Choose an earlier backup with "
+                                                "--number, or this one to restore the rest",
+                                                join(lost, ", "), backup.number));
+  for (const std::string& subject : lost)
+    fmt::print("warning: {}: the destination has lost its data, so its restore waits\n", subject);
   return std::move(chosen.manifest);
 }
 

@@ -192,12 +192,17 @@ Status::Problems Status::problems(api::Seconds started, api::Seconds now) const 
         restores.emplace_back(entry_of(item)).error = error_of(operation, item) + ". " + way_out(operation);
     }
   }
-  for (const Entry& entry : restores)
+  for (const Entry& entry : restores) {
+    const std::string hand_over = "mk backup restore --node " + entry.node;
     add(entry.subject(),
         {entry.subject(), "RestoreWaiting", "its restore is repeated until it succeeds: " + entry.error,
-         fmt::format("mk kubectl get node {0}    # if that machine is lost, `mk kubectl delete node {0}` "
-                     "places its data on another",
-                     entry.node)});
+         entry.volume.empty() && entry.error.ends_with("`" + hand_over + "`")
+             ? hand_over + "    # if this machine is the successor"
+             : fmt::format(
+                   "mk kubectl get node {0}    # if that machine is lost, `mk kubectl delete node {0}` "
+                   "places its data on another",
+                   entry.node)});
+  }
   return out;
 }
 

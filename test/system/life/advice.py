@@ -89,7 +89,7 @@ class Operator:
             self._restore_node(machine, command)
         elif reason == "VolumeDataMissing":
             self._start_empty(machine, command)
-        elif reason == "VolumeWithheld":  # the owner has installed every machine
+        elif reason == "VolumeWithheld" or command.startswith("mk backup restore --node"):  # the owner has installed them all
             self._run(machine, command)
         elif reason == "VolumeLeftOver":
             self._discard(finding)

@@ -59,7 +59,9 @@ class Damage(BackupCase):
         self.refusal(cluster, "mk backup check")
         self.assertEqual(self.states(cluster), {1: "Damaged"})
         cluster.stop()
-        shell(cluster.start(), cluster.wait_finding("BackupCheckFailed")["cure"])
+        cure = cluster.start().wait_finding("BackupCheckFailed")["cure"]
+        eventually(lambda: cluster.exec("default", self.ready_pod(cluster, "db"), "true"), 60, "the node")
+        shell(cluster, cure)
         if self.restic is newest_restic:
             self.assertEqual(self.states(cluster), {1: "Good", 2: "Good"})
         else:
@@ -74,6 +76,19 @@ class Damage(BackupCase):
         shell(cluster, f"mk backup check; mk backup restore --claim db --as copy --number {number}; mk backup password")
         self.assertEqual((self.path(cluster, "copy") / "photo").read_bytes(), photo)
         eventually(lambda: self.assertEqual(cluster.doctor(), []) or True)
+
+    def test_a_missing_pack_is_uploaded_again(self):
+        cluster = self.site(str(self.destination))
+        self.run_app(cluster, "db")
+        photo = os.urandom(100_000)
+        (self.path(cluster, "db") / "photo").write_bytes(photo)
+        self.back_up(cluster)
+        largest_pack(self.repository("db")).unlink()
+        self.refusal(cluster, "mk backup check")
+        self.back_up(cluster)
+        self.assertEqual(self.states(cluster), {1: "Good", 2: "Good"})
+        shell(cluster, "mk backup restore --claim db --as copy --number 1")
+        self.assertEqual((self.path(cluster, "copy") / "photo").read_bytes(), photo)
 
     def test_a_damaged_site_repository_gets_a_successor_that_a_new_machine_finds(self):
         cluster = self.machine({"backup-destination": str(self.destination), "backup-schedule-cron": ""})

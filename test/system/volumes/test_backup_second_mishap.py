@@ -70,6 +70,37 @@ class TwoDestinations(Case):
         self.refusal(cluster, "mk backup check")
         self.assertIn(str(first), cluster.wait_finding("BackupCheckFailed")["what"])
 
+    def test_a_number_that_a_restored_store_uses_again_hides_no_newer_backup(self):
+        first, second = self.two_destinations()
+        cluster = self.site([str(first), str(second)])
+        self.run_app(cluster, "db")
+        day = self.path(cluster, "db") / "day"
+        day.write_text("tuesday")
+        snapshot = shell(cluster, "mk snapshot save").stdout.split()[1]
+        shell(cluster, "mk backup now")
+        cluster.stop()
+        shutil.rmtree(first / "site")
+        away = second.rename(self.root / "away")
+        shell(cluster, f"mk snapshot restore {snapshot}")
+        cluster.start()
+        eventually(lambda: cluster.exec("default", self.ready_pod(cluster, "db"), "true"), 60, "the node")
+        day.write_text("friday")
+        self.assertIn(f"made backup 1 in {first}", self.refusal(cluster, "mk backup now"))
+        away.rename(second)
+        self.assertEqual(shell(cluster, "mk backup get db day -").stdout, "friday")
+
+    def test_a_restore_avoids_the_damaged_one_of_two_equal_snapshots(self):
+        first, second = self.two_destinations()
+        cluster = self.site(str(first))
+        self.run_app(cluster, "db")
+        (self.path(cluster, "db") / "photo").write_text(os.urandom(50_000).hex())
+        entry = self.back_up(cluster)["db"]
+        shutil.copytree(first, second, dirs_exist_ok=True)
+        self.configure(cluster, {"backup-destination": [str(first), str(second)]})
+        flip_bit(largest_pack(first / entry["repository"]))
+        self.refusal(cluster, "mk backup check")
+        self.assertEqual(shell(cluster, "mk backup get db photo -").stdout, (self.path(cluster, "db") / "photo").read_text())
+
     def test_neither_of_two_passwords_is_lost(self):
         first, second = self.two_destinations()
         both = {"backup-destination": [str(first), str(second)]}
@@ -130,6 +161,28 @@ class SecondMishap(Case):
             each.write_bytes(b"")
         entries = self.back_up(cluster)
         self.assertEqual([self.saved(cluster, entries[name], "day") for name in claims], [b"monday"] * 2)
+
+    def test_an_unchanged_volume_is_saved_again_if_one_index_is_lost(self):
+        cluster = self.site(str(self.root))
+        self.run_app(cluster, "db")
+        (self.path(cluster, "db") / "photo").write_text("wedding")
+        [index] = (self.root / self.back_up(cluster)["db"]["repository"]).glob("index/*")
+        (self.path(cluster, "db") / "day").write_text("monday")
+        eventually(lambda: "fingerprint" in self.back_up(cluster)["db"], 120, "a snapshot that may be reused")
+        index.unlink()
+        done = shell(cluster, "mk backup now -o json", check=False)
+        [entry] = [each for each in json.loads(done.stdout)["items"] if each.get("claim") == "db"]
+        self.assertEqual(self.saved(cluster, entry, "photo"), b"wedding")
+
+    def test_restores_name_the_data_that_a_backup_lacks(self):
+        cluster = self.site(str(self.root))
+        self.run_app(cluster, "db")
+        entry = self.back_up(cluster)["db"]
+        self.run_app(cluster, "newer")
+        self.assertIn("default/newer: backup 1 has no copy", shell(cluster, f"mk backup restore --node {cluster.host.name}").stdout)
+        cluster.stop()
+        shutil.rmtree(self.root / entry["repository"] / "snapshots")
+        self.assertIn("lost the data of volume claim default/db", self.refusal(cluster, "mk backup restore --site"))
 
     def test_pruning_after_a_cancelled_backup_spares_a_missing_one(self):
         cluster = self.site(str(self.root))
