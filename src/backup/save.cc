@@ -6,6 +6,8 @@
 #include "mk/api/volume_matching.h"
 #include "mk/base/files.h"
 #include "mk/base/log.h"
+#include "mk/base/strings.h"
+#include "mk/pki/certificate.h"
 #include "mk/volumes/placement.h"
 #include "node_saving.h"
 #include "password.h"

@@ -88,7 +88,8 @@ class Disks(BackupCase):
         cluster.stop()
         new = self.machine({})
         pathlib.Path(new.host.folder, "config.yaml").unlink()
-        shell(new, f"mk backup restore --site --backup-destination {second} --backup-password-file {cluster.data}/server/backup/password")
+        shell(new, f"mk backup restore --site --backup-destination {second} "
+                   f"--backup-password-file {cluster.data}/server/backup/password")
         self.assertIn(str(first), pathlib.Path(new.host.folder, "config.yaml").read_text())
 
     def test_the_password_is_printed_only_after_it_has_opened_the_backups(self):

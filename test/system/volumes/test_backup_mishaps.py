@@ -30,15 +30,17 @@ def make_unreadable(path):
 
 HARMS = {"missing": os.unlink, "unreadable": make_unreadable, "altered": flip_bit,
          "shortened": lambda path: os.truncate(path, path.stat().st_size // 2)}
-MISHAPS = [*itertools.product(("site", "volumes"), FILES, HARMS), *(("disk", "", each) for each in ("full", "absent", "exchanged"))]
+MISHAPS = [*itertools.product(("site", "volumes"), FILES, HARMS),
+           *(("disk", "", each) for each in ("full", "absent", "exchanged"))]
 ROUNDS = 3
 # The pod's hook holds a backup for as long as its volume has the file `hold`.
-HOOK = {"pre.hook.backup.velero.io/command": json.dumps(["sh", "-c", "touch /tmp/held; while [ -e /db/hold ]; do sleep 0.1; done"]),
+HOLD = "touch /tmp/held; while [ -e /db/hold ]; do sleep 0.1; done"
+HOOK = {"pre.hook.backup.velero.io/command": json.dumps(["sh", "-c", HOLD]),
         "pre.hook.backup.velero.io/timeout": "5m"}
 
 
 def plan(seed):
-    """Consecutive seeds go through all mishaps, first between backups and during them in turn, and then the reverse."""
+    """Seventeen seeds go through all mishaps. The next seventeen swap those between backups and those during them."""
     order = random.Random(0).sample(MISHAPS, len(MISHAPS))
     numbers = range(seed * ROUNDS, (seed + 1) * ROUNDS)
     return [(*order[number % len(order)], number % 2 == 1) for number in numbers]

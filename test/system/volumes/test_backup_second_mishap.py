@@ -136,7 +136,8 @@ class SecondMishap(Case):
             (self.path(cluster, "db") / "day").write_text(content)
             self.back_up(cluster)
         shell(cluster, shell(cluster, "mk backup restore --claim db --as new").stderr.split("`")[1])
-        self.assertEqual([(self.path(cluster, name) / "day").read_text() for name in ("new", "db-earlier")], ["empty", "ten years"])
+        self.assertEqual([(self.path(cluster, name) / "day").read_text() for name in ("new", "db-earlier")],
+                         ["empty", "ten years"])
 
     def test_known_damage_outlives_the_site_repository(self):
         cluster = self.site(str(self.root))
@@ -179,7 +180,8 @@ class SecondMishap(Case):
         self.run_app(cluster, "db")
         entry = self.back_up(cluster)["db"]
         self.run_app(cluster, "newer")
-        self.assertIn("default/newer: backup 1 has no copy", shell(cluster, f"mk backup restore --node {cluster.host.name}").stdout)
+        self.assertIn("default/newer: backup 1 has no copy",
+                      shell(cluster, f"mk backup restore --node {cluster.host.name}").stdout)
         cluster.stop()
         shutil.rmtree(self.root / entry["repository"] / "snapshots")
         self.assertIn("lost the data of volume claim default/db", self.refusal(cluster, "mk backup restore --site"))
