@@ -61,7 +61,7 @@ rt::Task<Result<void>> try_backup(const Run& run, DestinationStatus& status, boo
     note_newest(status, ledger);
     // A backup from the future has a wrong time, and does not count.
     if (only_if_due && status.other_writer.empty() && previous.time <= run.now() &&
-        all.due(status, 1, now) > now && !ledger.record.needs_repair())
+        all.due(status, 1, now) > now && !ledger.record.has_new_damage())
       co_return co_await save_record(run, ledger.record);
   }
   const auto saved = co_await save_backup(run, ledger);
@@ -306,6 +306,7 @@ rt::Task<Result<api::Json>> operate_on_volumes(const Run& run, Status& status, R
     operations.push_back(std::move(operation));
   }
   std::vector<Entry> missing;
+  missing.reserve(plan.missing.size());
   for (const volumes::Item& item : plan.missing) missing.push_back(entry_of(item));
   co_return co_await follow_operations(run, request, std::move(operations), std::move(missing));
 }

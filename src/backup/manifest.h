@@ -31,6 +31,8 @@ struct Entry {
   std::string index_digest = {};  // of the names of the repository's indexes, after this backup
   bool is_external = false;  // It was read through a pod's mount, and can be restored only to a new claim.
 
+  // A volume may be bound again, and the data of its earlier claim is not the new one's.
+  std::string owner() const { return uid + " " + ns + "/" + claim; }
   std::string subject() const;  // "volume claim shop/db", or "images of node till"
   api::Json to_json() const;
   static Result<Entry> from_json(const api::Json& json);

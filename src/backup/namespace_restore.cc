@@ -202,9 +202,12 @@ class NamespaceRestore {
   }
 
   rt::Task<Result<Restored>> restore_one(std::string resource, api::Object saved) {
-    if (std::string why = why_left_out(resource, saved, restore_.target); !why.empty())
-      co_return Restored{true, std::move(why)};
     const ObjectStage stage = stage_of_resource(resource);
+    // A deleted claim stays while a pod uses it, and that pod's workload must not start on an empty one.
+    const bool was_in_use =
+        stage == ObjectStage::kClaims && saved.deleting() && api::controller_of(saved.json()) == nullptr;
+    if (std::string why = why_left_out(resource, saved, restore_.target); !why.empty() && !was_in_use)
+      co_return Restored{true, std::move(why)};
     if (stage == ObjectStage::kClaims) co_return co_await restore_claim(restore_, saved);
     MK_CO_ASSIGN(const api::Gvr served, co_await resource_of(saved));
     if (served.qualified() != resource)

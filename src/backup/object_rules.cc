@@ -121,8 +121,8 @@ api::Json renewed_object(std::string_view resource, const api::Object& saved, co
   api::Json out = saved.json();
   api::erase(out, "status");
   erase_keys(out, "metadata",
-             {"uid", "resourceVersion", "generation", "creationTimestamp", "selfLink", "ownerReferences",
-              "managedFields"});
+             {"uid", "resourceVersion", "generation", "creationTimestamp", "deletionTimestamp",
+              "deletionGracePeriodSeconds", "selfLink", "ownerReferences", "managedFields"});
   api::set(out, "metadata.namespace", api::text(ns));
   if (resource == "services") renew_service(out, saved, ns != saved.ns());
   if (resource == "jobs.batch") renew_job(out);

@@ -18,6 +18,7 @@ struct Omission {
   std::string reason = {};
   std::string command = {};  // that includes or excludes the volume
 
+  std::string owner() const { return uid + " " + ns + "/" + claim; }  // as of an Entry
   std::string subject() const {
     return claim.empty() ? "volume " + volume : "volume claim " + ns + "/" + claim;
   }

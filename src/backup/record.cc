@@ -52,6 +52,11 @@ bool DestinationRecord::needs_repair() const {
   return !std::ranges::all_of(damage, &Damage::is_retired);
 }
 
+bool DestinationRecord::has_new_damage() const {
+  return std::ranges::any_of(damage,
+                             [](const Damage& each) { return !each.is_retired && !each.is_postponed; });
+}
+
 void DestinationRecord::compare(const Listing& listing) {
   std::map<std::string, KnownBackup> all;
   for (const KnownBackup& each : backups)

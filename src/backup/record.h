@@ -38,12 +38,14 @@ struct Damage {
   std::string repository = {}, why = {};
   bool is_retired = false;  // Its repair has failed, and its next generation gets the new backups.
   bool is_accepted = false;
+  bool is_postponed = false;  // The next regular backup repeats its repair.
 
   static void fields(auto&& field) {
     field("repository", &Damage::repository);
     field("why", &Damage::why);
     field("retired", &Damage::is_retired);
     field("accepted", &Damage::is_accepted);
+    field("postponed", &Damage::is_postponed);
   }
 };
 
@@ -69,6 +71,8 @@ struct DestinationRecord {
   std::string successor_of(std::string repository) const;
   bool has_lost_backups() const;
   bool needs_repair() const;
+  // No repair has been tried, so a backup is due at once.
+  bool has_new_damage() const;
   // Notes what is there now. A backup that has gone stays in the record as missing.
   void compare(const Listing& listing);
   void accept_loss();

@@ -104,6 +104,8 @@ Result<void> check_snapshots(const Catalog& catalog, const std::string& reposito
 // The next backup may name such a snapshot again without a run of restic.
 Result<void> check_reusable(const Catalog& catalog, const Entry& entry) {
   MK_ASSIGN(const auto files, catalog.snapshot_files(entry.repository));
+  MK_ASSIGN(const auto indexes, catalog.store().list(entry.repository + "/index"));
+  if (indexes.empty()) return Error(Reason::kInvalid, "it has no index");
   const auto file = files.find(entry.snapshot);
   if (file != files.end() &&
       file->second.ends_with("/" + pki::sha256_hex(catalog.store().read(file->second).value_or(""))))
@@ -120,8 +122,9 @@ rt::Task<Result<void>> upload_again(const Run& run, const Ledger& ledger, std::v
   if (entries.empty()) co_return ok();
   co_await save_entries(run, ledger.catalog, entries, {});
   const std::string& error = entries.front().error;
-  if (error.empty() || may_show_damage(error)) co_return ok();
-  co_return Error(Reason::kTimeout, error);
+  const bool may_pass = error.starts_with("node ") || error.find(restic::kOutOfTime) != std::string::npos ||
+                        mentions_room(error);
+  co_return may_pass ? Error(Reason::kTimeout, error) : ok();
 }
 
 }  // namespace
@@ -216,7 +219,10 @@ rt::Task<Result<void>> repair_damage(const Run& run, Ledger& ledger, std::vector
       return check_takes_writes(ledger.catalog);
     }));
     const auto left = std::ranges::find(ledger.record.damage, repository, &Damage::repository);
-    if (left != ledger.record.damage.end()) left->is_retired = done.ok() || !is_passing(done.error());
+    if (left != ledger.record.damage.end()) {
+      left->is_retired = done.ok() || !is_passing(done.error());
+      left->is_postponed = !left->is_retired;
+    }
     Log("node").info("the repair of a backup repository has ended", "repository", repository, "result",
                      left == ledger.record.damage.end() ? "repaired"
                      : left->is_retired                 ? "retired"

@@ -190,6 +190,14 @@ Result<ChosenBackup> newest_with(const AllBackups& all, const volumes::Operation
                                               what, notes.empty() ? "" : "; ", join(notes, "; ")));
 }
 
+std::string other_backup(const AllBackups& all, const Manifest& chosen, const std::string& address) {
+  for (const auto& [catalog, backup] : all.before(chosen))
+    if (catalog.destination().text() != address)
+      return fmt::format(". --number {} takes the backup of {} in {}", backup.number, backup.time,
+                         catalog.destination().text());
+  return "";
+}
+
 rt::Task<Result<void>> restore_images(const Run& run, Entry images) {
   MK_CO_ASSIGN(const Catalog catalog, co_await open_catalog_with(run, images));
   run.show(images.subject());
@@ -253,8 +261,9 @@ rt::Task<Result<ChosenBackup>> choose_backup(const Run& run, volumes::OperationS
           std::ranges::count(record.backups, out.manifest.number, &KnownBackup::number) > 0;
       for (const Entry& entry : out.manifest.entries)
         if (const Damage* damage = is_its_backup ? record.damage_of(entry.repository) : nullptr)
-          out.notes.push_back(
-              fmt::format("{} may not be restorable, because {}", entry.subject(), describe_damage(*damage)));
+          out.notes.push_back(fmt::format("{} may not be restorable, because {}{}", entry.subject(),
+                                          describe_damage(*damage),
+                                          other_backup(all, out.manifest, record.address)));
     }
     return out;
   });
@@ -262,15 +271,15 @@ rt::Task<Result<ChosenBackup>> choose_backup(const Run& run, volumes::OperationS
 
 // An earlier backup that cannot be read must not prevent the restore of this one.
 void prefer_consistent(const AllBackups& all, ChosenBackup& out) {
-  std::map<std::string, Entry*> torn;  // by the uid of the volume
+  std::map<std::string, Entry*> torn;  // by owner
   for (Entry& entry : out.manifest.entries)
-    if (!entry.inconsistency.empty() && !entry.uid.empty()) torn[entry.uid] = &entry;
+    if (!entry.inconsistency.empty() && !entry.uid.empty()) torn[entry.owner()] = &entry;
   const auto older = all.before(out.manifest);
   for (auto each = older.begin(); each != older.end() && !torn.empty(); ++each) {
     const Manifest earlier = each->catalog.load(each->backup).value_or(Manifest());
     for (const Entry& entry : earlier.entries) {
-      if (entry.snapshot.empty() || !entry.inconsistency.empty() || !torn.contains(entry.uid)) continue;
-      Entry& newest = *torn.extract(entry.uid).mapped();
+      if (entry.snapshot.empty() || !entry.inconsistency.empty() || !torn.contains(entry.owner())) continue;
+      Entry& newest = *torn.extract(entry.owner()).mapped();
       out.notes.push_back(fmt::format(
           "{} gets its data of {}, because that of {} is not consistent; --number {} takes the newer data",
           newest.subject(), entry.time, newest.time, out.manifest.number));
@@ -284,7 +293,7 @@ void prefer_consistent(const AllBackups& all, ChosenBackup& out) {
 rt::Task<Result<Missing>> mark_missing(const Run& run, Manifest manifest, std::string node) {
   MK_CO_TRY(co_await define_operations(run));
   Missing out;
-  std::map<std::string, Entry, std::less<>> by_uid;
+  std::map<std::string, Entry, std::less<>> by_owner;
   for (Entry& entry : manifest.entries) {
     if (entry.snapshot.empty()) continue;
     if (entry.volume.empty()) {
@@ -295,12 +304,12 @@ rt::Task<Result<Missing>> mark_missing(const Run& run, Manifest manifest, std::s
       entry.error.clear();  // it is that of a later backup
       out.entries.emplace_back(entry).skipped = why_not_in_place(entry);
     } else {
-      by_uid.emplace(entry.uid, entry);
+      by_owner.emplace(entry.owner(), entry);
     }
   }
   MK_CO_ASSIGN(const auto volumes, co_await run.list(kVolumes));
   for (const api::Object& volume : volumes) {
-    const auto saved = by_uid.find(volume.uid());
+    const auto saved = by_owner.find(entry_of(volume).owner());
     // A volume that has opted out, or that had no data yet, gets an empty directory.
     const bool is_excluded = std::ranges::count(manifest.excluded, volume.uid()) > 0;
     const bool starts_empty = volume.label(kLocalPathNode).empty()
@@ -310,7 +319,7 @@ rt::Task<Result<Missing>> mark_missing(const Run& run, Manifest manifest, std::s
     const bool is_of_node =
         node.empty() || data_node(volume) == node || (hold.from == node && hold.is_on_new_machine);
     if (!is_of_node) continue;
-    if (saved == by_uid.end() && !starts_empty) {
+    if (saved == by_owner.end() && !starts_empty) {
       if (node.empty()) continue;
       const bool is_lost = volume.annotation(kLocalPathData) == kDataMissing || is_withheld(volume, node);
       Entry& lacking = out.entries.emplace_back(entry_of(volume));
@@ -320,7 +329,7 @@ rt::Task<Result<Missing>> mark_missing(const Run& run, Manifest manifest, std::s
       continue;
     }
     MK_CO_TRY(
-        co_await mark_volume(run, volume, saved == by_uid.end() ? entry_of(volume) : saved->second, out));
+        co_await mark_volume(run, volume, saved == by_owner.end() ? entry_of(volume) : saved->second, out));
   }
   if (!node.empty()) MK_CO_TRY(co_await hand_over_volumes(run, node));
   co_return out;

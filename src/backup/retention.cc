@@ -29,11 +29,11 @@ bool has_latest_copy(const Manifest& backup, std::map<std::string, std::string>&
   constexpr char kNoneWanted[] = "~";  // sorts after every time
   bool out = false;
   for (const Entry* entry : backup.copies()) {
-    if (entry->volume.empty() || entry->time <= latest[entry->uid]) continue;
-    latest[entry->uid] = entry->time;
+    if (entry->volume.empty() || entry->time <= latest[entry->owner()]) continue;
+    latest[entry->owner()] = entry->time;
     out = out || entry->deleted_seconds == 0;
   }
-  for (const Omission& each : backup.omitted) latest[each.uid] = kNoneWanted;
+  for (const Omission& each : backup.omitted) latest[each.owner()] = kNoneWanted;
   return out;
 }
 
@@ -82,15 +82,15 @@ Expiry apply_retention(const std::vector<Manifest>& all, const Retention& retent
 void keep_deleted_claims(Manifest& next, const Manifest& previous) {
   std::set<std::string> present, unclaimed;
   for (const Entry& entry : next.entries)
-    (entry.claim_object.is_null() ? unclaimed : present).insert(entry.uid);
-  for (const Omission& each : next.omitted) present.insert(each.uid);
+    (entry.claim_object.is_null() ? unclaimed : present).insert(entry.owner());
+  for (const Omission& each : next.omitted) present.insert(each.owner());
   std::map<std::string, std::size_t> counts;
   const auto keep = [&](Entry entry) {
-    if (entry.volume.empty() || entry.snapshot.empty() || present.contains(entry.uid)) return;
-    if (entry.claim_object.is_null() && unclaimed.contains(entry.uid)) return;
+    if (entry.volume.empty() || entry.snapshot.empty() || present.contains(entry.owner())) return;
+    if (entry.claim_object.is_null() && unclaimed.contains(entry.owner())) return;
     if (entry.deleted_seconds >= kDeletedClaimSeconds || ++counts[entry.ns] > kDeletedClaimsMax) return;
     entry.error.clear();
-    present.insert(entry.uid);
+    present.insert(entry.owner());
     next.deleted.push_back(std::move(entry));
   };
   for (const Entry& entry : previous.entries) keep(entry);

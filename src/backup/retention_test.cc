@@ -111,6 +111,13 @@ TEST_CASE("the last copy of a deleted claim stays for 30 days, and a jump of the
   CHECK(opted_out.deleted.size() + same.deleted.size() == 0);
 }
 
+TEST_CASE("a claim counts as deleted when another one has bound its volume") {
+  Manifest next = backup_of("own");
+  next.entries[0].claim = "other";
+  keep_deleted_claims(next, backup_of("own"));
+  CHECK(next.deleted.size() == 1);
+}
+
 TEST_CASE("a repository's generations follow each other") {
   CHECK(next_generation("site") == "site.2");
   CHECK(next_generation("site.9") == "site.10");

@@ -27,12 +27,12 @@ using namespace api::volume;
 void carry_forward(Manifest& manifest, const Manifest& previous) {
   std::map<std::string, const Entry*> earlier;
   const auto key_of = [](const Entry& entry) {
-    return entry.volume.empty() ? "node " + entry.node : entry.uid;
+    return entry.volume.empty() ? "node " + entry.node : entry.owner();
   };
   for (const Entry& entry : previous.entries) earlier[key_of(entry)] = &entry;
   std::set<std::string> incomplete;  // the nodes with such a volume
   for (const Entry& entry : manifest.entries)
-    if (!entry.volume.empty() && entry.snapshot.empty() && earlier.contains(entry.uid))
+    if (!entry.volume.empty() && entry.snapshot.empty() && earlier.contains(entry.owner()))
       incomplete.insert(entry.node);
   for (Entry& entry : manifest.entries) {
     const auto last = earlier.find(key_of(entry));
@@ -221,7 +221,8 @@ class Saving {
     }
     for (std::size_t i = 0; i < entries.size(); ++i) {
       // The next run repairs what this check finds.
-      if (wanted[i].error.empty() && may_show_damage(entries[i].error))
+      if (wanted[i].error.empty() && (may_show_damage(entries[i].error) ||
+                                      entries[i].inconsistency.starts_with("restic could not read")))
         (void)co_await check_repository(run_, ledger_, entries[i].repository, "");
     }
     MK_CO_ASSIGN(entries, co_await run_.blocking(

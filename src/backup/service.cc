@@ -266,7 +266,7 @@ class BackupService : public Service {
     const Attempt& attempt =
         attempts_.try_emplace(destination.address, Attempt{patient_until_}).first->second;
     return due && clock().mono() >= attempt.at &&
-           (now() >= *due || is_from_future || status_.needs_repair(destination));
+           (now() >= *due || is_from_future || status_.has_new_damage(destination));
   }
 
   rt::Task<> back_up_on_schedule(const Run& run, DestinationStatus& destination) {
@@ -274,7 +274,7 @@ class BackupService : public Service {
     pending_at_ = clock().mono();  // another server may have left a restore
     if (!result) co_return;
     Attempt& attempt = attempts_[destination.address];
-    const bool is_done = result->ok() && !status_.needs_repair(destination);
+    const bool is_done = result->ok() && !status_.has_new_damage(destination);
     attempt.delay = is_done ? kFirstRetry : std::min(2 * attempt.delay, kLastRetry);
     attempt.at = clock().mono() + (is_done ? rt::Duration(seconds(1)) : attempt.delay);
     if (plea_ != Plea::kCancel) co_return;

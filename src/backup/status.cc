@@ -106,9 +106,9 @@ std::optional<api::Seconds> Status::due(const DestinationStatus& destination, in
   return at;
 }
 
-bool Status::needs_repair(const DestinationStatus& destination) const {
+bool Status::has_new_damage(const DestinationStatus& destination) const {
   return std::ranges::any_of(records, [&destination](const DestinationRecord& each) {
-    return each.address == destination.address && each.needs_repair() && destination.newest &&
+    return each.address == destination.address && each.has_new_damage() && destination.newest &&
            each.last_number == destination.newest->number;
   });
 }

@@ -52,7 +52,7 @@ class Status {
   // The time at which `count` scheduled backups will have been missed; nullopt: there is no schedule.
   std::optional<api::Seconds> due(const DestinationStatus& destination, int count,
                                   api::Seconds started) const;
-  bool needs_repair(const DestinationStatus& destination) const;
+  bool has_new_damage(const DestinationStatus& destination) const;
   // Tells the log and `mk doctor`.
   void report(api::Seconds started, api::Seconds now);
   std::string metrics() const;

@@ -5,7 +5,8 @@ import os
 import pathlib
 import shutil
 
-from lab.backups import BackupCase, newest_restic
+from lab import fixture
+from lab.backups import CLAIMS, VOLUMES, BackupCase, newest_restic
 from lab.fixture import long
 from lab.manual import shell
 from lab.restic import dump, flip_bit, largest_pack, snapshots_of
@@ -175,6 +176,26 @@ class SecondMishap(Case):
         [entry] = [each for each in json.loads(done.stdout)["items"] if each.get("claim") == "db"]
         self.assertEqual(self.saved(cluster, entry, "photo"), b"wedding")
 
+    def test_a_claim_that_was_terminating_under_its_pod_comes_back_with_the_objects(self):
+        cluster = self.site(str(self.root))
+        cluster.mk_kubectl("create", "namespace", "shop")
+        self.run_app(cluster, "db", namespace="shop")
+        (self.path(cluster, "db", "shop") / "day").write_text("monday")
+        cluster.mk_kubectl("-n", "shop", "delete", "pvc", "db", "--wait=false")
+        self.back_up(cluster)
+        shell(cluster, "mk backup restore --namespace shop --with-objects --to-namespace copy")
+        self.assertEqual((self.path(cluster, "db", "copy") / "day").read_text(), "monday")
+
+    def test_a_repair_ends_although_the_volume_is_lost_too(self):
+        cluster = self.site(str(self.root))
+        self.run_app(cluster, "db")
+        (self.path(cluster, "db") / "photo").write_bytes(os.urandom(100_000))
+        largest_pack(self.root / self.back_up(cluster)["db"]["repository"]).unlink()
+        self.refusal(cluster, "mk backup check")
+        shutil.rmtree(self.path(cluster, "db"))
+        self.assertIn("is missing or empty", self.back_up(cluster, 1)["db"]["error"])
+        self.assertIn("beyond repair", cluster.wait_finding("BackupCheckFailed")["what"])
+
     def test_restores_name_the_data_that_a_backup_lacks(self):
         cluster = self.site(str(self.root))
         self.run_app(cluster, "db")
@@ -218,6 +239,43 @@ class SecondMishap(Case):
         self.assertIn("is full", self.refusal(cluster, "mk backup now"))
         shell(cluster, "mk backup delete 1; mk backup delete 2")
         self.back_up(cluster)
+
+
+class VolumeBoundAgain(Case):
+    def bind(self, cluster, namespace):
+        cluster.mk_kubectl("create", "namespace", namespace)
+        cluster.api.create(CLAIMS.format(namespace), {"metadata": {"name": "db"}, "spec": {
+            "storageClassName": "manual", "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}})
+        eventually(lambda: cluster.api.get(CLAIMS.format(namespace) + "/db")["status"]["phase"] == "Bound", 40, "a bound claim")
+
+    def test_the_new_claim_gets_nothing_of_the_earlier_one_whose_copy_stays(self):
+        cluster = self.site(str(self.root), backup_retention=1)
+        file = pathlib.Path(cluster.data, "static/file")
+        file.parent.mkdir()
+        cluster.api.create(VOLUMES, {"metadata": {"name": "static", "labels": {"mk.io/backup-node": cluster.host.name}}, "spec": {
+            "storageClassName": "manual", "accessModes": ["ReadWriteOnce"], "capacity": {"storage": "1Gi"},
+            "hostPath": {"path": str(file.parent)}}})
+        self.bind(cluster, "first")
+        file.write_text("secret")
+        self.back_up(cluster)
+        cluster.mk_kubectl("-n", "first", "delete", "pvc", "db")
+        file.unlink()
+        cluster.mk_kubectl("patch", "pv", "static", "-p", '{"spec": {"claimRef": null}}')
+        self.bind(cluster, "second")
+        self.assertEqual(self.back_up(cluster, 1)["db"]["namespace"], "second")
+        shell(cluster, f"mk backup restore --node {cluster.host.name}", check=False)
+        self.assertFalse(file.exists())
+
+        # A restore looks for an earlier copy if the newest is not consistent.
+        file.write_text("own")
+        cluster.api.create("/api/v1/namespaces/second/pods", fixture.pod("db", spec={
+            "volumes": [{"name": "db", "persistentVolumeClaim": {"claimName": "db"}}]},
+            volumeMounts=[{"name": "db", "mountPath": "/db"}]))
+        cluster.mk_kubectl("-n", "second", "annotate", "pod", self.ready_pod(cluster, "db", "second"),
+                           'pre.hook.backup.velero.io/command=["false"]')
+        self.back_up(cluster, 1)
+        self.assertEqual([shell(cluster, f"mk backup get {each}/db file -").stdout for each in ("first", "second")],
+                         ["secret", "own"])
 
 
 @long
