@@ -125,6 +125,7 @@ class Mishaps(AgentCase):
         (self.data / "ledger").write_text("first")
         self.back_up(self.cluster)
         first, packs = tree(self.data), self.packs()
+        (self.data / "ledger").write_text("second")  # restic does not run for an unchanged volume.
         self.script('''echo noise > $here/noise
             curl -s --data-binary @$here/noise "${RESTIC_REPOSITORY#rest:}index/$(sha256sum < $here/noise | cut -c1-64)"
             exit 1''')

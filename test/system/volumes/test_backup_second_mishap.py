@@ -4,6 +4,7 @@ import json
 import os
 import pathlib
 import shutil
+import time
 
 from lab import fixture
 from lab.backups import CLAIMS, VOLUMES, BackupCase, newest_restic
@@ -11,6 +12,7 @@ from lab.fixture import long
 from lab.manual import shell
 from lab.restic import dump, flip_bit, largest_pack, snapshots_of
 from lab.wait import eventually
+from test_backup_limits import SETTLED
 
 MIB = 1 << 20
 
@@ -168,9 +170,11 @@ class SecondMishap(Case):
         cluster = self.site(str(self.root))
         self.run_app(cluster, "db")
         (self.path(cluster, "db") / "photo").write_text("wedding")
+        time.sleep(SETTLED)  # A recent change would leave a second snapshot, and its pruning rewrites the indexes.
         [index] = (self.root / self.back_up(cluster)["db"]["repository"]).glob("index/*")
         (self.path(cluster, "db") / "day").write_text("monday")
-        eventually(lambda: "fingerprint" in self.back_up(cluster)["db"], 120, "a snapshot that may be reused")
+        time.sleep(SETTLED)
+        self.assertIn("fingerprint", self.back_up(cluster)["db"])
         index.unlink()
         done = shell(cluster, "mk backup now -o json", check=False)
         [entry] = [each for each in json.loads(done.stdout)["items"] if each.get("claim") == "db"]
