@@ -80,11 +80,6 @@ Result<Listing> Catalog::survey() const {
   return out;
 }
 
-Result<std::vector<Listed>> Catalog::list() const {
-  MK_ASSIGN(Listing listing, survey());
-  return std::move(listing.backups);
-}
-
 Result<Manifest> Catalog::load(const Listed& backup) const {
   const std::string cached = cache_ + "/manifests/" + backup.snapshot;
   auto json = api::parse_json(cache_.empty() ? "" : read_file(cached).value_or(""));

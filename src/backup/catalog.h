@@ -52,7 +52,6 @@ class Catalog {
 
   // kUnauthorized: the backups have another password.
   Result<Listing> survey() const;
-  Result<std::vector<Listed>> list() const;  // the oldest first; empty if there is no repository
   Result<Manifest> load(const Listed& backup) const;
   // Adds the manifest to `directory`, saves that as a backup, and reads the manifest back.
   Result<Listed> save(const Manifest& manifest, const std::string& directory,

@@ -45,8 +45,10 @@ api::Json describe_all(const AllBackups& all, const std::vector<DestinationRecor
     if (records != nullptr) {
       const std::string damage = known_damage(*each, *records);
       item["state"] = !damage.empty() ? "Damaged" : each->backup.problems > 0 ? "Incomplete" : "Good";
-      if (!damage.empty()) item.insert({{"damage", damage}});
-      if (!damage.empty()) item["problems"] = each->backup.problems + 1;
+      if (!damage.empty()) {
+        item["damage"] = api::text(damage);
+        item["problems"] = each->backup.problems + 1;
+      }
     }
     items.push_back(std::move(item));
   }

@@ -13,6 +13,8 @@ namespace {
 
 constexpr std::int64_t kManifestFormat = 1;
 
+}  // namespace
+
 // An entry may come from an object, and its repository becomes a path and a node's permission.
 bool is_data_repository(std::string_view name) {
   const auto parts = split(name, '/');
@@ -20,8 +22,6 @@ bool is_data_repository(std::string_view name) {
          !parts[1].starts_with('.') &&
          parts[1].find_first_not_of(snapshots::kNameCharacters) == std::string_view::npos;
 }
-
-}  // namespace
 
 std::string Entry::subject() const {
   if (volume.empty()) return "images of node " + node;

@@ -89,6 +89,8 @@ struct Manifest {
   std::vector<const Entry*> copies() const;
 };
 
+bool is_data_repository(std::string_view name);
+
 // A repository that cannot be repaired is succeeded by NAME.2, that one by NAME.3, and so on.
 std::string first_generation(const std::string& repository);
 std::string next_generation(const std::string& repository);

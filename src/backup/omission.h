@@ -9,7 +9,7 @@ namespace mk::backup {
 // A volume that has no entry in a backup.
 struct Omission {
   enum class Kind {
-    kNotIncluded,  // Nobody has decided yet, so this is a finding.
+    kNotIncluded,  // It is neither included nor opted out, which is a finding.
     kOptedOut,
     kEmpty,
   };

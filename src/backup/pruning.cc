@@ -60,7 +60,8 @@ struct Sweep {
     DestinationRecord& record = ledger.record;
     const Catalog& catalog = ledger.catalog;
     const bool is_site = first_generation(repository) == kSiteRepository;
-    if (!is_site) MK_TRY(Entry::from_json(Entry{.repository = repository}.to_json()));
+    if (!is_site && !is_data_repository(repository))
+      return Error(Reason::kInvalid, "its name in the record is not valid");
     MK_ASSIGN(auto files, catalog.snapshot_files(repository));
     for (const std::string& id : is_site ? std::set<std::string>() : unused(repository, files, expired)) {
       MK_TRY(ledger.check_still_there());

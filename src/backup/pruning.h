@@ -3,11 +3,11 @@
 #include "ledger.h"
 
 // Deletes backups and their data. The record names each snapshot before its backup goes, so an interruption
-// leaves neither a backup without data nor data that nobody knows.
+// leaves neither a backup without data nor data that the record lacks.
 namespace mk::backup {
 
 struct Pruning {
-  std::int64_t number = 0;  // a backup to delete, whoever made it; 0 applies the retention
+  std::int64_t number = 0;  // a backup to delete, also of another cluster; 0 applies the retention
   // The destination is short of room, so uploads that a later run could continue go too.
   bool is_full = false;
   bool drops_one = false;          // The oldest backup that is only kept for its age goes.

@@ -100,7 +100,7 @@ Result<std::string> parse_until(std::string text) {
   return rt::format_time(rt::WallTime(instant.time_since_epoch()));
 }
 
-// They leave the exit code as it is, because nobody has asked for that data.
+// Omissions do not change the exit code, because no administrator has included those claims.
 void print_omissions(const api::Json& result) {
   for (const api::Json& each : api::list(result, "omitted")) {
     const auto text = [&each](std::string_view key) { return terminal_text(api::str(each, key)); };

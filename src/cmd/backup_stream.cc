@@ -24,7 +24,7 @@ rt::Task<> post_into(net::HttpClient& http, net::Request request, Result<std::st
 }  // namespace
 
 BackupStream::~BackupStream() {
-  // The server also closes a stream that nobody reads.
+  // The server also closes an idle stream.
   if (!next_.id.empty()) (void)ask("read-close", api::record::encode(next_));
 }
 
