@@ -5,8 +5,8 @@
 # architectures change. `contents` says which source package each file is from: "SOURCE VERSION /PATH".
 #
 # The compiled libraries are those of Debian 13, because only that release builds them with stack-clash and branch
-# protection. curl, crun and iptables are compiled here with the same protections, from Debian's source packages: curl
-# and iptables from Debian 12, and crun from Debian 13.
+# protection. curl, ISA-L, crun and iptables are compiled here with the same protections, from Debian's source packages:
+# curl and iptables from Debian 12, and ISA-L and crun from Debian 13.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source scripts/install_packages.sh
@@ -23,6 +23,7 @@ case $architecture in  # as scripts/cmake/hardening.cmake
   armhf) flags+=" -D_TIME_BITS=64 -D_FILE_OFFSET_BITS=64" ;;
 esac
 from_source=(curl crun iptables)
+[ "$architecture" = armhf ] || from_source+=(libisal)  # ISA-L has no vector code for 32-bit ARM, where mk uses zlib
 
 configure_apt() {
   local release
@@ -67,7 +68,7 @@ packages() {
 
 version_of() {
   local release=bookworm
-  [ "$1" != crun ] || release=trixie
+  case $1 in crun | libisal) release=trixie ;; esac
   apt-cache madison "$1" | awk -F ' *[|] *' -v from=" ${release}[-/].* Sources$" '$3 ~ from { print $2 }' | sort -V | tail -n 1
 }
 
@@ -100,6 +101,26 @@ build_library() {
     cp "$library" "$libraries/"
     built "$package" "${libraries#"$new"}/${library##*/}"
   done
+}
+
+# Debian has no static ISA-L. Its assembler for x86-64, nasm, is unpacked here and not installed.
+build_isal() {
+  local folder=$work/build-libisal compiler="clang-19 --target=${libraries##*/} --sysroot=$new" source options
+  source=$(source_of libisal)
+  mkdir -p "$folder"
+  if [ "$architecture" = amd64 ]; then
+    (cd "$folder" && apt-get download -qq "nasm=$(version_of nasm)" && dpkg-deb -x nasm_*.deb .)
+    options=(host_cpu=x86_64 AS="$folder/usr/bin/nasm")
+  else
+    # clang's assembler needs a # before a named constant that a shift follows.
+    sed -i -E 's/^(\s*movk\s+\w+,\s*)([a-z])/\1#\2/' "$source"/crc/aarch64/*.h
+    options=(host_cpu=aarch64 arch=aarch64 AS="$compiler -D__ASSEMBLY__ -Wa,--noexecstack")
+  fi
+  make -C "$source" -f Makefile.unx -j"$(nproc)" lib units=igzip "${options[@]}" CC="$compiler $flags" AR=llvm-ar-19 \
+    DEBUG= CFLAGS_= have_threads=n > "$folder.log" 2>&1 || { tail -n 30 "$folder.log" | cut -c 1-300 >&2; return 1; }
+  cp "$source/bin/isa-l.a" "$libraries/libisal.a"
+  install -D -m 644 "$source/include/igzip_lib.h" "$new/usr/include/isa-l/igzip_lib.h"
+  built libisal "${libraries#"$new"}/libisal.a" /usr/include/isa-l/igzip_lib.h
 }
 
 # build_program NAME FILE OPTION...: a static one into programs/, of the package of that name and by its own configure script.
@@ -149,6 +170,7 @@ libraries=$(echo "$new"/usr/lib/*-linux-gnu*)
 build_library curl libcurl -DHTTP_ONLY=ON -DBUILD_CURL_EXE=OFF -DBUILD_TESTING=OFF -DCURL_USE_OPENSSL=ON -DUSE_NGHTTP2=ON \
   -DCURL_USE_LIBSSH2=OFF -DCURL_DISABLE_{NETRC,NTLM,ALTSVC,HSTS}=ON -DCURL_CA_{BUNDLE,PATH}=none
 cp -r "$work"/source-curl/*/include/curl "$new/usr/include/"
+[ "$architecture" = armhf ] || build_isal
 # The name that crun asks for.
 mv "$libraries/libyajl_s.a" "$libraries/libyajl.a"
 sed -i 's|/libyajl_s\.a$|/libyajl.a|' "$new/contents"

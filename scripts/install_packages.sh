@@ -11,12 +11,17 @@ unless_present() {
   command -v "$1" > /dev/null || echo "${@:2}"
 }
 
+# ISA-L has vector code for these processors. On others mk decodes gzip with zlib.
+isal_package() {
+  case $(dpkg --print-architecture 2> /dev/null || true) in amd64 | arm64) echo libisal-dev ;; esac
+}
+
 # packages_of GROUP [CODENAME]
 packages_of() {
   local release=${2:-$(codename)}
   case "$1" in
     # ccache only saves time; everything else is needed.
-    build) echo clang-19 lld-19 ninja-build cmake git ccache pkgconf python3 "$(packages_of libraries "$release")" ;;
+    build) echo clang-19 lld-19 ninja-build cmake git ccache pkgconf python3 "$(packages_of libraries "$release")" "$(isal_package)" ;;
     # Boost is used from its headers. The default one of Debian 12 is older than 1.81.
     libraries) echo "$([ "$release" = bookworm ] && echo libboost1.81-dev || echo libboost-dev)" libsqlite3-dev libssl-dev \
                     libcurl4-openssl-dev libyaml-cpp-dev libspdlog-dev libfmt-dev libarchive-dev liblzma-dev libbz2-dev \

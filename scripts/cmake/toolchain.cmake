@@ -172,3 +172,13 @@ target_include_directories(mk_archive SYSTEM INTERFACE ${MK_ARCHIVE_INCLUDE})
 target_link_libraries(mk_archive INTERFACE ${MK_ARCHIVE_LIBRARY} ${MK_LZMA_LIBRARY} ${MK_BZ2_LIBRARY} ${MK_ZSTD_LIBRARY}
                                            ZLIB::ZLIB)
 target_link_options(mk_archive INTERFACE -Wl,--gc-sections)  # what nobody calls asks for those libraries
+
+# ISA-L decodes the gzip of images wherever its header is (src/runtime/images/gzip_decoder.cc), and zlib elsewhere.
+add_library(mk_isal INTERFACE)
+find_path(MK_ISAL_INCLUDE isa-l/igzip_lib.h)
+if(MK_ISAL_INCLUDE)
+  find_library(MK_ISAL_LIBRARY isal REQUIRED)
+  target_link_libraries(mk_isal INTERFACE ${MK_ISAL_LIBRARY})
+else()
+  message(STATUS "ISA-L is not installed: zlib decodes images, which takes longer")
+endif()

@@ -11,7 +11,7 @@ if(MK_COVERAGE OR MK_RECORD_PROFILE)
 endif()
 set_target_properties(mk-supervisor PROPERTIES LINKER_LANGUAGE C)
 
-mk_room(runtime FLOOR 5 SMALL USES base rt api net host podnetwork LINK mk_archive mk_re2
+mk_room(runtime FLOOR 5 SMALL USES base rt api net host podnetwork LINK mk_archive mk_isal mk_re2
   VIEWS_ONLY EXCEPT
     cdi  # CDI specs
     images/import.cc images/index.cc images/manifest.cc images/packed.cc images/registry_client.cc  # OCI images and registries
