@@ -7,23 +7,31 @@
 #include <optional>
 
 #include "curl_library.h"
+#include "curl_pool.h"
 #include "mk/base/c_string.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
-#include "mk/net/machine_roots.h"
 #include "mk/rt/clock.h"
 #include "proxy_choice.h"
+#include "root_store.h"
 
 namespace mk::net {
 namespace {
 
 constexpr int kRedirectsMax = 10;
 
+// The CAs of a transfer that trusts those of the machine.
+struct TransferRoots {
+  std::shared_ptr<const RootStore> machine;  // not set: libcurl reads the request's own CAs, if it has any
+  std::string own_pem;
+};
+
 // One transfer; the callbacks' user data.
 struct Transfer {
   const CurlRequest& request;
   const std::atomic<bool>* stop;
   CURL* handle;
+  TransferRoots roots;
   CurlAnswer answer;
   std::optional<Error> failure;  // of the sink or the body
   std::uint64_t sent = 0, received = 0;
@@ -98,7 +106,31 @@ int on_progress(void* user, curl_off_t, curl_off_t, curl_off_t, curl_off_t) {
   return stop != nullptr && stop->load() ? 1 : 0;
 }
 
-void set_tls(CURL* handle, const CurlTls& tls, bool may_use_tls) {
+TransferRoots roots_for(const CurlTls& tls, bool may_use_tls) {
+  if (!may_use_tls || tls.insecure_skip_verify || !tls.ca_pem.empty()) return {};
+  if (tls.ca_file.empty()) return {RootStore::of_machine(), ""};
+  auto own = read_file(tls.ca_file);
+  if (!own.ok() || !tls.keep_system_roots) return {};
+  return {RootStore::of_machine(), std::move(*own)};
+}
+
+// Transfers share connections and TLS sessions only if this text is equal.
+std::string describe_trust(const CurlTls& tls, const TransferRoots& roots) {
+  std::string out = tls.insecure_skip_verify ? "unverified" : "verified";
+  for (const std::string& part :
+       {roots.machine ? roots.machine->version() : "", roots.own_pem, tls.ca_pem, tls.cert_pem, tls.key_pem,
+        file_version(tls.ca_file), file_version(tls.cert_file), file_version(tls.key_file)})
+    out += " " + std::to_string(part.size()) + ":" + part;
+  return out;
+}
+
+CURLcode on_tls_context(CURL*, void* context, void* user) {
+  const auto& roots = *static_cast<const TransferRoots*>(user);
+  return roots.machine->apply_to(static_cast<SSL_CTX*>(context), roots.own_pem) ? CURLE_OK
+                                                                                : CURLE_OUT_OF_MEMORY;
+}
+
+void set_tls(CURL* handle, const CurlTls& tls, TransferRoots& roots) {
   const auto set = [&](CURLoption option, auto value) { curl().setopt(handle, option, value); };
   const auto set_pem = [&](CURLoption option, const std::string& pem) {
     if (pem.empty()) return;
@@ -110,11 +142,10 @@ void set_tls(CURL* handle, const CurlTls& tls, bool may_use_tls) {
     set(option, static_cast<const char*>(nullptr));
   if (!tls.ca_pem.empty()) {
     set_pem(CURLOPT_CAINFO_BLOB, tls.ca_pem);
-  } else if (tls.ca_file.empty()) {
-    if (may_use_tls && !tls.insecure_skip_verify) set_pem(CURLOPT_CAINFO_BLOB, read_machine_roots());
-  } else if (const auto own = read_file(tls.ca_file); own.ok() && tls.keep_system_roots) {
-    set_pem(CURLOPT_CAINFO_BLOB, *own + "\n" + read_machine_roots());
-  } else {
+  } else if (roots.machine) {
+    set(CURLOPT_SSL_CTX_FUNCTION, &on_tls_context);
+    set(CURLOPT_SSL_CTX_DATA, &roots);
+  } else if (!tls.ca_file.empty()) {
     set(CURLOPT_CAINFO,
         c_string(tls.ca_file));  // libcurl copies the path, and reports a file that it cannot read
   }
@@ -201,7 +232,7 @@ void set_options(Transfer& transfer, const CurlLimits& limits, curl_slist* heade
   set(CURLOPT_NOPROGRESS, 0L);
   set(CURLOPT_XFERINFOFUNCTION, &on_progress);
   set(CURLOPT_XFERINFODATA, &transfer);
-  set_tls(handle, transfer.request.tls, follow || is_https(transfer.request.url));
+  set_tls(handle, transfer.request.tls, transfer.roots);
   set_body(transfer);
   if (transfer.request.signature) sign(handle, *transfer.request.signature);
 }
@@ -273,9 +304,11 @@ Result<CurlAnswer> Curl::perform(const CurlRequest& request) const {
 Result<Curl::Hop> Curl::transfer(const CurlRequest& request, bool follow) const {
   if (!curl().failure.empty()) return Error(Reason::kServiceUnavailable, curl().failure);
   MK_TRY(check_request_text(request));
-  CURL* handle = curl().easy_init();
+  TransferRoots roots = roots_for(request.tls, follow || is_https(request.url));
+  std::string trust = describe_trust(request.tls, roots);
+  CURL* handle = take_curl_handle(trust);
   if (handle == nullptr) return Error(Reason::kServiceUnavailable, "libcurl cannot start a transfer");
-  Transfer transfer{request, stop_.get(), handle, {}, {}};
+  Transfer transfer{request, stop_.get(), handle, std::move(roots), {}, {}};
   curl_slist* headers = nullptr;
   for (const auto& header : request.headers) headers = curl().slist_append(headers, c_string(header));
   char detail[CURL_ERROR_SIZE] = "";
@@ -288,7 +321,10 @@ Result<Curl::Hop> Curl::transfer(const CurlRequest& request, bool follow) const 
   if (next != nullptr) hop.next = next;
   long verdict = X509_V_OK;
   curl().getinfo(handle, CURLINFO_SSL_VERIFYRESULT, &verdict);
-  curl().cleanup(handle);
+  if (code == CURLE_OK)
+    keep_curl_handle(handle, std::move(trust));
+  else
+    curl().cleanup(handle);
   curl().slist_free_all(headers);
   if (transfer.failure) return std::move(*transfer.failure);
   if (code == CURLE_ABORTED_BY_CALLBACK)

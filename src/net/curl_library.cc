@@ -9,9 +9,17 @@ namespace {
 
 #ifdef MK_STATIC
 CurlLibrary load_library() {
-  return {
-      &curl_global_init,  &curl_easy_init,     &curl_easy_setopt,  &curl_easy_perform,   &curl_easy_getinfo,
-      &curl_easy_cleanup, &curl_easy_strerror, &curl_slist_append, &curl_slist_free_all, ""};
+  return {&curl_global_init,
+          &curl_easy_init,
+          &curl_easy_setopt,
+          &curl_easy_perform,
+          &curl_easy_getinfo,
+          &curl_easy_reset,
+          &curl_easy_cleanup,
+          &curl_easy_strerror,
+          &curl_slist_append,
+          &curl_slist_free_all,
+          ""};
 }
 #else
 CurlLibrary load_library() {
@@ -30,6 +38,7 @@ CurlLibrary load_library() {
   resolve(out.setopt, "curl_easy_setopt");
   resolve(out.perform, "curl_easy_perform");
   resolve(out.getinfo, "curl_easy_getinfo");
+  resolve(out.reset, "curl_easy_reset");
   resolve(out.cleanup, "curl_easy_cleanup");
   resolve(out.strerror, "curl_easy_strerror");
   resolve(out.slist_append, "curl_slist_append");

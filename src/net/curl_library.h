@@ -13,6 +13,7 @@ struct CurlLibrary {
   decltype(&curl_easy_setopt) setopt;
   decltype(&curl_easy_perform) perform;
   decltype(&curl_easy_getinfo) getinfo;
+  decltype(&curl_easy_reset) reset;
   decltype(&curl_easy_cleanup) cleanup;
   decltype(&curl_easy_strerror) strerror;
   decltype(&curl_slist_append) slist_append;

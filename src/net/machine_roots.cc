@@ -27,6 +27,16 @@ bool is_certificate(std::string_view pem) {
 
 }  // namespace
 
+std::vector<std::string> files_of_root_directories() {
+  std::string directories = environment_variable("SSL_CERT_DIR");
+  if (directories.empty()) directories = "/etc/ssl/certs:/etc/pki/tls/certs";
+  std::vector<std::string> out;
+  for (const auto directory : split(directories, ':'))
+    for (const std::string& name : names_in(std::string(directory)))
+      out.push_back(std::string(directory) + "/" + name);
+  return out;
+}
+
 std::string read_machine_roots() {
   constexpr std::string_view kBegin = "-----BEGIN CERTIFICATE-----", kEnd = "-----END CERTIFICATE-----";
   std::string out;
@@ -40,13 +50,9 @@ std::string read_machine_roots() {
       if (is_new && (!verify || is_certificate(*pem))) out.append(*pem).append("\n");
     }
   };
-  // libcurl rejects all CAs if one is malformed. Parsing is slow, so the distribution's bundle is believed.
+  // A malformed CA would hide those after it. Parsing is slow, so the distribution's bundle is believed.
   add(trusted_roots(), !environment_variable("SSL_CERT_FILE").empty());
-  std::string directories = environment_variable("SSL_CERT_DIR");
-  if (directories.empty()) directories = "/etc/ssl/certs:/etc/pki/tls/certs";
-  for (const auto directory : split(directories, ':'))
-    for (const std::string& name : names_in(std::string(directory)))
-      add(std::string(directory) + "/" + name, true);
+  for (const std::string& path : files_of_root_directories()) add(path, true);
   return out;
 }
 

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 namespace mk::net {
 
@@ -8,6 +9,9 @@ namespace mk::net {
 // names another. Distributions keep it in different places, and a static executable brings the libraries of
 // one of them. `root` is for tests.
 std::string trusted_roots(const std::string& root = "");
+
+// The paths of all entries of the certificate directories (SSL_CERT_DIR).
+std::vector<std::string> files_of_root_directories();
 
 // What use_machine_roots() was given; "" if this process reads the files itself.
 const std::string& given_machine_roots();

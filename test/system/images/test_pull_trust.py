@@ -63,6 +63,15 @@ class PullTrust(fixture.PodsOnSharedCluster):
         self.start(self.pod_of("directory", "by-directory"))
         self.assertIn("is not trusted", self.refusal("system"))
 
+    def test_a_changed_root_applies_without_a_restart(self):
+        self.start_with()
+        added = self.directories["system"] / "added.crt"
+        shutil.copy(self.registries["file"].certificate, added)
+        self.addCleanup(added.unlink, missing_ok=True)
+        self.start(self.pod_of("file", "by-added"))
+        added.unlink()
+        self.assertIn("is not trusted", self.refusal("file"))
+
     def test_a_proxy_for_images_is_used_and_other_variables_of_k3s_are_reported(self):
         host, port = self.registries["system"].endpoint.split(":")
         with ConnectProxy(host, int(port), address=host) as proxy:
