@@ -12,7 +12,7 @@ import sys
 # A pattern for the function names of each part.
 PARTS = {
     "mk": r"_ZNK?2mk", "OpenSSL": r"(SSL|EVP|X509)_", "curl": r"[Cc]url_", "SQLite": r"sqlite3", "nghttp2": r"nghttp2_",
-    "libarchive": r"archive_", "zstd": r"ZSTD_", "libyaml": r"yaml_", "RE2": r"_ZNK?3re2",
+    "libarchive": r"archive_", "zstd": r"ZSTD_", "libyaml": r"yaml_", "RE2": r"_ZNK?3re2", "ISA-L": r"isal_inflate",
 }
 # On ARM, a call to a distant function goes through a thunk, which the linker names after that function.
 THUNK = r"(__[A-Za-z0-9]+Thunk_)?"
@@ -66,9 +66,10 @@ def count_functions(path: str, protections: dict[str, str]) -> collections.Count
 def missing_in_code(path: str, machine: str) -> list[str]:
     protections = CALLS | INSTRUCTIONS[machine]
     counts = count_functions(path, protections)
+    linked = [part for part in PARTS if (part, machine) != ("ISA-L", "ARM")]  # 32-bit ARM decodes gzip with zlib
     missing = []
     for name in protections:
-        parts = list(PARTS) if name in IN_EVERY_PART else ["mk"]
+        parts = linked if name in IN_EVERY_PART else ["mk"]
         print(f"{name}: " + ", ".join(f"{part} {counts[name, part] or 'MISSING'}" for part in parts))
         missing += [f"{name} in {part}" for part in parts if not counts[name, part]]
     return missing

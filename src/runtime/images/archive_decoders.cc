@@ -2,15 +2,17 @@
 
 #include <archive.h>
 #include <archive_entry.h>
+#include <sys/socket.h>
 
 #include <cerrno>
 #include <cstring>
 #include <utility>
 
+#include "images/gzip_decoder.h"
 #include "images/tar_protocol.h"
 #include "mk/rt/frames.h"
 
-// The only code of a node that runs libarchive's decoders.
+// The only code of a node that runs the decoders of libarchive and of gzip.
 namespace mk::runtime {
 namespace {
 
@@ -21,7 +23,10 @@ constexpr std::uint64_t kDecoderMemory = 1ULL << 30;
 class ArchiveDecoder {
  public:
   ArchiveDecoder(int input, int channel) : input_(input), channel_(channel) {}
-  ~ArchiveDecoder() { archive_read_free(archive_); }
+  ~ArchiveDecoder() {
+    flush();
+    archive_read_free(archive_);
+  }
   ArchiveDecoder(const ArchiveDecoder&) = delete;
 
   void decompress();
@@ -29,6 +34,11 @@ class ArchiveDecoder {
 
  private:
   static la_ssize_t on_read(archive* from, void* self, const void** buffer);
+  // Frames are collected until this process would wait for input. False once the channel is closed.
+  bool send(TarFrameKind kind, std::string_view payload);
+  bool flush();
+  ssize_t read_input(std::size_t offset);  // into `buffer_`
+  void decompress_gzip();
   bool open_tar();
   bool continue_after_header();
   bool open() { return archive_read_open(archive_, this, nullptr, on_read, nullptr) == ARCHIVE_OK; }
@@ -42,8 +52,32 @@ class ArchiveDecoder {
   std::string_view last_read_, unread_;            // parts of `buffer_`; the second is read again
   std::int64_t input_bytes_ = 0;                   // that `archive_` has read, without padding
   std::int64_t data_offset_ = 0, sent_bytes_ = 0;  // of the current entry
-  bool pads_input_ = false;
+  std::string frames_, payload_;
+  bool pads_input_ = false, is_channel_open_ = true;
 };
+
+bool ArchiveDecoder::send(TarFrameKind kind, std::string_view payload) {
+  rt::append_frame(frames_, kind, payload);
+  return frames_.size() < kTarPieceMax ? is_channel_open_ : flush();
+}
+
+bool ArchiveDecoder::flush() {
+  for (std::string_view rest = frames_; is_channel_open_ && !rest.empty();) {
+    const ssize_t sent = ::send(channel_, rest.data(), rest.size(), MSG_NOSIGNAL);
+    if (sent > 0) rest.remove_prefix(static_cast<std::size_t>(sent));
+    is_channel_open_ = sent >= 0 || errno == EINTR;
+  }
+  frames_.clear();
+  return is_channel_open_;
+}
+
+ssize_t ArchiveDecoder::read_input(std::size_t offset) {
+  if (!flush()) return -1;
+  for (;;) {
+    const ssize_t count = ::read(input_, buffer_.data() + offset, buffer_.size() - offset);
+    if (count >= 0 || errno != EINTR) return count;
+  }
+}
 
 la_ssize_t ArchiveDecoder::on_read(archive* from, void* self, const void** buffer) {
   auto& decoder = *static_cast<ArchiveDecoder*>(self);
@@ -54,32 +88,29 @@ la_ssize_t ArchiveDecoder::on_read(archive* from, void* self, const void** buffe
     return std::ssize(decoder.last_read_);
   }
   *buffer = decoder.buffer_.data();
-  for (;;) {
-    const ssize_t count = ::read(decoder.input_, decoder.buffer_.data(), decoder.buffer_.size());
-    if (count == 0 && std::exchange(decoder.pads_input_, false)) {
-      // umoci and stacker end a tar with the last byte of its last file; libarchive needs whole blocks.
-      const auto padding = static_cast<std::size_t>(-decoder.input_bytes_ & 511);
-      std::memset(decoder.buffer_.data(), 0, padding);
-      return static_cast<la_ssize_t>(padding);
-    }
-    if (count >= 0) {
-      decoder.last_read_ = {decoder.buffer_.data(), static_cast<std::size_t>(count)};
-      decoder.input_bytes_ += count;
-      return count;
-    }
-    if (errno == EINTR) continue;
+  const ssize_t count = decoder.read_input(0);
+  if (count < 0) {
     archive_set_error(from, errno, "%s", std::strerror(errno));
     return -1;
   }
+  if (count == 0 && std::exchange(decoder.pads_input_, false)) {
+    // umoci and stacker end a tar with the last byte of its last file; libarchive needs whole blocks.
+    const auto padding = static_cast<std::size_t>(-decoder.input_bytes_ & 511);
+    std::memset(decoder.buffer_.data(), 0, padding);
+    return static_cast<la_ssize_t>(padding);
+  }
+  decoder.last_read_ = {decoder.buffer_.data(), static_cast<std::size_t>(count)};
+  decoder.input_bytes_ += count;
+  return count;
 }
 
 void ArchiveDecoder::send_error() {
   const char* const text = archive_error_string(archive_);
-  rt::send_frame(channel_, kTarErrorFrame, text != nullptr ? text : "not a tar archive");
+  send(kTarErrorFrame, text != nullptr ? text : "not a tar archive");
 }
 
 bool ArchiveDecoder::send_data(TarFrameKind kind) {
-  for (std::string payload;;) {
+  for (;;) {
     const void* data = nullptr;
     std::size_t size = 0;
     la_int64_t offset = 0;
@@ -93,18 +124,41 @@ bool ArchiveDecoder::send_data(TarFrameKind kind) {
     for (std::size_t done = 0; done < size; done += kTarPieceMax) {
       std::string_view piece(static_cast<const char*>(data) + done, std::min(kTarPieceMax, size - done));
       if (kind == kTarContentFrame) {
-        payload.clear();
-        rt::append_number(payload, static_cast<std::uint64_t>(offset) + done);
-        rt::append_text(payload, piece);
-        piece = payload;
+        payload_.clear();
+        rt::append_number(payload_, static_cast<std::uint64_t>(offset) + done);
+        rt::append_text(payload_, piece);
+        piece = payload_;
       }
-      if (!rt::send_frame(channel_, kind, piece)) return false;
+      if (!send(kind, piece)) return false;
     }
   }
 }
 
+void ArchiveDecoder::decompress_gzip() {
+  const auto read = [this]() -> Result<std::string_view> {
+    if (!unread_.empty()) return std::exchange(unread_, {});
+    const ssize_t count = read_input(0);
+    if (count < 0) return Error(Reason::kInvalid, std::strerror(errno));
+    return std::string_view(buffer_.data(), static_cast<std::size_t>(count));
+  };
+  GzipDecoder gzip(read, kTarPieceMax);
+  auto piece = gzip.next();
+  for (; piece.ok() && !piece->empty(); piece = gzip.next())
+    if (!send(kTarBytesFrame, *piece)) return;
+  if (piece.ok())
+    send(kTarEndFrame, "");
+  else
+    send(kTarErrorFrame, piece.error().message());
+}
+
 void ArchiveDecoder::decompress() {
-  archive_read_support_filter_gzip(archive_);
+  while (unread_.size() < kGzipMagic.size()) {
+    const ssize_t count = read_input(unread_.size());
+    if (count < 0) return void(send(kTarErrorFrame, std::strerror(errno)));
+    if (count == 0) break;
+    unread_ = {buffer_.data(), unread_.size() + static_cast<std::size_t>(count)};
+  }
+  if (unread_.starts_with(kGzipMagic)) return decompress_gzip();
   archive_read_support_filter_zstd(archive_);
   archive_read_support_filter_bzip2(archive_);
   archive_read_support_filter_xz(archive_);
@@ -114,7 +168,7 @@ void ArchiveDecoder::decompress() {
   if (!open()) return send_error();
   const int code = archive_read_next_header(archive_, &ignored);
   if (code != ARCHIVE_EOF && (code != ARCHIVE_OK || !send_data(kTarBytesFrame))) return send_error();
-  rt::send_frame(channel_, kTarEndFrame, "");
+  send(kTarEndFrame, "");
 }
 
 TarHeader header_of_entry(archive_entry* entry, const char* path) {
@@ -173,17 +227,17 @@ void ArchiveDecoder::parse_tar() {
     sent_bytes_ = 0;
     const char* const path = archive_entry_pathname(entry);
     if (path == nullptr) {
-      rt::send_frame(channel_, kTarErrorFrame, "an entry has no readable name");
+      send(kTarErrorFrame, "an entry has no readable name");
       return;
     }
-    if (!rt::send_frame(channel_, kTarEntryFrame, encode_tar_header(header_of_entry(entry, path)))) return;
+    if (!send(kTarEntryFrame, encode_tar_header(header_of_entry(entry, path)))) return;
     if (archive_entry_hardlink(entry) != nullptr) {
       if (archive_entry_size(entry) > 0 && !continue_after_header()) return send_error();
     } else if (archive_entry_filetype(entry) == AE_IFREG && !send_data(kTarContentFrame)) {
       return send_error();
     }
   }
-  rt::send_frame(channel_, kTarEndFrame, "");
+  send(kTarEndFrame, "");
 }
 
 void run_decompressor(UniqueFd channel, std::vector<UniqueFd> files) {

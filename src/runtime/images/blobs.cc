@@ -13,8 +13,16 @@ namespace {
 
 constexpr std::size_t kReadSize = 256 << 10;
 constexpr time_t kPartialAgeMax = 24 * 3600;
+constexpr const char* kAttemptSuffix = ".attempt";
 
 }  // namespace
+
+Result<void> check_blob_digest(const pki::Sha256& hash, const std::string& digest) {
+  const std::string got = digest_of(hash);
+  if (got == digest) return ok();
+  return Error(Reason::kInvalid, "the content has digest " + got + ", not " + digest +
+                                     ": the registry or a proxy in between is broken; nothing was kept");
+}
 
 BlobWriter::BlobWriter(std::string partial_path, std::string final_path, std::string digest)
     : partial_(std::move(partial_path)), final_(std::move(final_path)), digest_(std::move(digest)) {}
@@ -49,10 +57,9 @@ Result<void> BlobWriter::write(std::string_view bytes) {
 }
 
 Result<void> BlobWriter::commit() {
-  if (const std::string got = digest_of(hash_); got != digest_) {
+  if (auto checked = check_blob_digest(hash_, digest_); !checked.ok()) {
     discard();
-    return Error(Reason::kInvalid, "the content has digest " + got + ", not " + digest_ +
-                                       ": the registry or a proxy in between is broken; nothing was kept");
+    return checked;
   }
   if (::fdatasync(fd_.get()) != 0) return sys_error("sync", partial_);
   fd_.reset();
@@ -80,7 +87,27 @@ bool BlobStore::has(std::string_view digest) const {
 }
 
 BlobWriter BlobStore::writer(const std::string& digest) const {
-  return BlobWriter(dir_ + "/partial/" + std::string(digest_hex(digest)), path(digest), digest);
+  return BlobWriter(partial_path(digest), path(digest), digest);
+}
+
+std::string BlobStore::partial_path(std::string_view digest) const {
+  MK_ASSERT(valid_digest(digest));
+  return dir_ + "/partial/" + std::string(digest_hex(digest));
+}
+
+Result<void> BlobStore::note_attempt(std::string_view digest) const {
+  const std::string note = partial_path(digest) + kAttemptSuffix;
+  if (!UniqueFd(sys::open(note, O_WRONLY | O_CREAT | O_CLOEXEC, 0644))) return sys_error("create", note);
+  return ok();
+}
+
+void BlobStore::forget_attempt(std::string_view digest) const {
+  sys::unlink(partial_path(digest) + kAttemptSuffix);
+}
+
+bool BlobStore::was_attempted(std::string_view digest) const {
+  return has(digest) || file_exists(partial_path(digest)) ||
+         file_exists(partial_path(digest) + kAttemptSuffix);
 }
 
 Result<void> BlobStore::put(const std::string& digest, std::string_view content) const {

@@ -340,6 +340,9 @@ Result<std::vector<StoredImage>> import_images(ImageJob& job, const std::string&
                                                const std::string& name) {
   MK_TRY(job.lease.open(job.parts->dir, tarball));
   const std::string folder = job.parts->layers.dir() + "/" + job.lease.scratch_name();
+  job.relatives = find_relatives(job.parts->layers, job.parts->dir + "/index", [](const StoredImage& image) {
+    return image.info.pinned || image.is_replaced_import;
+  });
   auto result = import_from(job, folder, tarball, name);
   auto removed = remove_tree(folder);
   if (!result.ok()) return std::move(result).error().wrap("import " + tarball);

@@ -9,15 +9,17 @@
 
 #include "images/blobs.h"
 #include "images/index.h"
+#include "images/layer_stream.h"
 #include "images/layers.h"
 #include "images/lease.h"
 #include "images/manifest.h"
 #include "images/registries.h"
 #include "images/registry_client.h"
+#include "images/similar_layers.h"
 
 namespace mk::runtime {
 
-// Keeps two pulls from writing the same blob at once.
+// Keeps two pulls from writing the same blob, or streaming the same layer, at once.
 class BlobLocks {
  public:
   class Held {
@@ -56,7 +58,9 @@ struct ImageParts {
   Registries registries;
   const net::CurlLimits limits;
   BlobLocks locks;
-  const bool share;  // the packed form stays
+  StreamSlots stream_slots{kLayerStreamsMax};
+  std::chrono::milliseconds stream_head_time_max{2000};  // which is 2 Mbit/s
+  const bool share;                                      // the packed form stays
 };
 
 // One pull or import. The event loop and the threads that do the work share it.
@@ -70,11 +74,13 @@ struct ImageJob {
   const net::Curl transport;
   PullCounter counter;
   bool verifies_layers = false;  // reads the stored layers of its images, and replaces the damaged ones
+  LayerChains relatives;         // stored images whose blocks the new layers may share
   ImageLease lease;              // opened by pull_image() and import_images()
 };
 
 // Unpacks what is missing of an image whose config is here. `fetch` provides the tar of one layer (its path)
-// and may be called from this thread only; it is not called for layers that are there already.
+// and may be called from this thread only; it is not called for layers that are there already. It may unpack
+// the layer itself, and the path is then ignored.
 using FetchLayer = std::function<Result<std::string>(std::size_t index)>;
 Result<StoredImage> install_image(ImageJob& job, const ImageConfig& config, const std::string& config_digest,
                                   const FetchLayer& fetch);

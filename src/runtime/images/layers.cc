@@ -4,7 +4,6 @@
 
 #include <algorithm>
 
-#include "images/unpack.h"
 #include "mk/base/files.h"
 #include "mk/base/ids.h"
 #include "mk/base/log.h"
@@ -36,6 +35,10 @@ std::string LayerStore::short_name(const std::string& chain_id) {
 
 bool LayerStore::has_folder(const std::string& name) const {
   return file_exists(dir_ + "/" + name + "/diff") && !file_exists(dir_ + "/" + name + "/damaged");
+}
+
+bool LayerStore::is_damaged(const std::string& chain_id) const {
+  return file_exists(folder(chain_id) + "/damaged");
 }
 
 void LayerStore::verify(const std::string& chain_id, LayerCheck depth, const std::atomic<bool>* stop) const {
@@ -71,35 +74,36 @@ std::int64_t LayerStore::size(const std::string& chain_id) const {
 }
 
 Result<void> LayerStore::unpack_into(const std::string& temporary, const std::vector<std::string>& chain,
-                                     const std::string& diff_id, const std::string& tar,
-                                     std::atomic<std::int64_t>* bytes_read) {
+                                     const std::string& diff_id, const LayerSource& source) {
   MK_TRY(make_dirs(temporary + "/diff"));
   if (sys::chmod(temporary + "/diff", 0755) != 0) return sys_error("chmod", temporary);
   std::vector<std::string> parents;
-  for (auto id = chain.rbegin() + 1; id != chain.rend(); ++id) parents.push_back(folder(*id) + "/diff");
-  MK_ASSIGN(const UnpackedLayer layer, unpack_layer(tar, temporary + "/diff", parents, bytes_read));
+  for (auto id = chain.rbegin() + 1; id != chain.rend(); ++id) parents.push_back(tree(*id));
+  MK_ASSIGN(const UnpackedLayer layer, unpack_layer(source, temporary + "/diff", parents));
+  if (source.stream) MK_TRY(source.stream->await_verdict());
   if (layer.diff_id != diff_id)
     return Error(Reason::kInvalid, "layer unpacks to " + layer.diff_id +
                                        ", but the image's config specifies " + diff_id +
                                        ": the image is damaged; nothing was kept");
   MK_TRY(replace_file(temporary + "/size", std::to_string(layer.size), 0644));
-  for (const LayerCheck depth : {LayerCheck::kListing, LayerCheck::kContent}) {
-    // A tree with paths beyond PATH_MAX has no checksum.
-    if (const auto sum = layer_checksum(temporary + "/diff", depth); sum.ok())
-      MK_TRY(replace_file(temporary + checksum_file(depth), *sum, 0644));
+  // A tree with paths beyond PATH_MAX has no checksum.
+  if (const auto sums = layer_checksums(temporary + "/diff", layer.contents); sums.ok()) {
+    MK_TRY(replace_file(temporary + checksum_file(LayerCheck::kListing), sums->listing, 0644));
+    MK_TRY(replace_file(temporary + checksum_file(LayerCheck::kContent), sums->content, 0644));
   }
+  const std::lock_guard lock(publish_mutex_);
   if (file_exists(folder(chain.back())))
     return has(chain.back()) ? remove_tree(temporary) : replace(folder(chain.back()), temporary);
   return publish(temporary, folder(chain.back()));
 }
 
 Result<void> LayerStore::unpack(const std::vector<std::string>& chain, const std::string& diff_id,
-                                const std::string& tar, const std::string& scratch,
-                                std::atomic<std::int64_t>* bytes_read) {
-  const std::lock_guard lock(mutex_);
+                                const LayerSource& source, const std::string& scratch) {
+  std::unique_lock lock(file_mutex_, std::defer_lock);
+  if (!source.stream) lock.lock();
   if (has(chain.back())) return ok();
   const std::string temporary = dir_ + "/" + scratch;
-  auto result = unpack_into(temporary, chain, diff_id, tar, bytes_read);
+  auto result = unpack_into(temporary, chain, diff_id, source);
   if (!result.ok())
     if (auto removed = remove_tree(temporary); !removed.ok())
       kLog.warn("cannot delete a partly unpacked image layer before the next start", "path", temporary,

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "images/layer_checksum.h"
+#include "images/unpack.h"
 #include "mk/base/result.h"
 
 namespace mk::runtime {
@@ -22,16 +23,16 @@ class LayerStore {
   static std::string short_name(const std::string& chain_id);  // the folder within dir()
   bool has(const std::string& chain_id) const { return has_folder(short_name(chain_id)); }
   bool has_folder(const std::string& name) const;  // false for a damaged layer
+  bool is_damaged(const std::string& chain_id) const;
+  std::string tree(const std::string& chain_id) const { return folder(chain_id) + "/diff"; }
   // Marks the layer as damaged if it differs from its checksum. A layer without one gets it now.
   void verify(const std::string& chain_id, LayerCheck depth, const std::atomic<bool>* stop = nullptr) const;
   std::int64_t size(const std::string& chain_id) const;
 
-  // Unpacks `tar` as the last of `chain` (chain ids, lowest first), unless it is there. kInvalid when its
-  // content is not `diff_id`. Two callers with the same layer: the second waits for the first.
-  // `scratch` names its temporary directory (ImageLease); `bytes_read` grows as `tar` is read.
+  // Unpacks `source` as the last of `chain` (chain ids, lowest first), unless it is there. kInvalid when its
+  // content is not `diff_id`. `scratch` names its temporary directory (ImageLease).
   Result<void> unpack(const std::vector<std::string>& chain, const std::string& diff_id,
-                      const std::string& tar, const std::string& scratch,
-                      std::atomic<std::int64_t>* bytes_read = nullptr);
+                      const LayerSource& source, const std::string& scratch);
   // Hides every layer that is not in `keep` (short names). Returns the paths to erase(), which include the
   // temporary directories that have none of the prefixes.
   std::vector<std::string> retire(const std::set<std::string>& keep,
@@ -40,13 +41,13 @@ class LayerStore {
 
  private:
   Result<void> unpack_into(const std::string& temporary, const std::vector<std::string>& chain,
-                           const std::string& diff_id, const std::string& tar,
-                           std::atomic<std::int64_t>* bytes_read);
+                           const std::string& diff_id, const LayerSource& source);
   Result<void> replace(const std::string& layer, const std::string& temporary) const;
   std::string folder(const std::string& chain_id) const { return dir_ + "/" + short_name(chain_id); }
 
   std::string dir_;
-  std::mutex mutex_;  // layers of one store are unpacked one at a time: the disk is the bottleneck
+  std::mutex file_mutex_;  // files are unpacked one at a time: the disk is the bottleneck
+  std::mutex publish_mutex_;
 };
 
 }  // namespace mk::runtime

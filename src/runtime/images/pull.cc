@@ -1,9 +1,8 @@
 #include <algorithm>
 #include <atomic>
-#include <future>
-#include <thread>
 
 #include "images/install.h"
+#include "images/layer_downloads.h"
 #include "images/packed.h"
 #include "images/pull_access.h"
 #include "mk/base/log.h"
@@ -12,60 +11,7 @@ namespace mk::runtime {
 namespace {
 
 constexpr Log kLog("kubelet");
-constexpr std::size_t kParallelMax = 3;
 constexpr std::int64_t kConfigMax = 8 << 20;
-
-Error pull_cancelled() {
-  return Error(Reason::kServiceUnavailable, "the pull was cancelled");
-}
-
-Result<void> download_blob(ImageJob& job, RegistryClient& client, const Descriptor& blob) {
-  const BlobLocks::Held held(job.parts->locks, blob.digest, *job.stop);
-  if (!held.is_locked()) return pull_cancelled();
-  return client.blob(blob, job.parts->blobs, job.counter);
-}
-
-// Downloads layers on a few threads, in order; wait(i) returns when the i-th is here.
-class LayerDownloads {
- public:
-  LayerDownloads(ImageJob& job, RegistryClient& client, std::vector<Descriptor> wanted)
-      : job_(job), client_(client), wanted_(std::move(wanted)), done_(wanted_.size()) {
-    job.counter.received = 0;
-    job.counter.total = 0;
-    for (const auto& layer : wanted_) job.counter.total += layer.size;
-    for (auto& promise : done_) waiting_.push_back(promise.get_future());
-    const auto threads = std::min(kParallelMax, wanted_.size());
-    for (std::size_t i = 0; i < threads; ++i) threads_.emplace_back([this] { work(); });
-  }
-  ~LayerDownloads() {
-    next_ = wanted_.size();  // those not begun stay away
-    for (auto& thread : threads_) thread.join();
-  }
-
-  // Once per layer.
-  Result<void> wait(const std::string& digest) {
-    for (std::size_t i = 0; i < wanted_.size(); ++i)
-      if (wanted_[i].digest == digest && waiting_[i].valid()) return waiting_[i].get();
-    return ok();
-  }
-
- private:
-  void work() {
-    for (;;) {
-      const std::size_t i = next_.fetch_add(1);
-      if (i >= wanted_.size()) return;
-      done_[i].set_value(download_blob(job_, client_, wanted_[i]));
-    }
-  }
-
-  ImageJob& job_;
-  RegistryClient& client_;
-  std::vector<Descriptor> wanted_;
-  std::vector<std::promise<Result<void>>> done_;
-  std::vector<std::future<Result<void>>> waiting_;
-  std::atomic<std::size_t> next_ = 0;
-  std::vector<std::thread> threads_;
-};
 
 Result<std::string> fetch_config(ImageJob& job, RegistryClient& client, const Descriptor& config) {
   if (config.size > kConfigMax) return Error(Reason::kInvalid, "the image's config is larger than 8 MiB");
@@ -103,15 +49,9 @@ Result<StoredImage> fetch_image(ImageJob& job, RegistryClient& client, const Ref
   for (std::size_t i = 0; i < chain.size(); ++i)
     leased.push_back({LayerStore::short_name(chain[i]), manifest.layers[i].digest});
   MK_TRY(job.lease.claim(leased));
-  std::vector<Descriptor> missing;
-  for (std::size_t i = 0; i < chain.size(); ++i) {
-    const auto same = [&](const Descriptor& other) { return other.digest == manifest.layers[i].digest; };
-    if (!parts.layers.has(chain[i]) && std::none_of(missing.begin(), missing.end(), same))
-      missing.push_back(manifest.layers[i]);
-  }
-  LayerDownloads downloads(job, client, std::move(missing));
+  LayerDownloads downloads(job, client, manifest, config);
   const FetchLayer fetch = [&](std::size_t i) -> Result<std::string> {
-    MK_TRY(downloads.wait(manifest.layers[i].digest));
+    MK_TRY(downloads.wait(i));
     return parts.blobs.path(manifest.layers[i].digest);
   };
   MK_ASSIGN(StoredImage image, install_image(job, config, manifest.config.digest, fetch));
@@ -229,9 +169,11 @@ Result<StoredImage> install_image(ImageJob& job, const ImageConfig& config, cons
     if (*job.stop) return pull_cancelled();
     if (job.verifies_layers) parts.layers.verify(chain[i], LayerCheck::kContent);
     if (!parts.layers.has(chain[i])) {
-      MK_ASSIGN(const std::string tar, fetch(i));
+      MK_ASSIGN(std::string tar, fetch(i));
+      LayerSource source(std::move(tar), bytes_read);
+      source.similar = similar_layers(parts.layers, job.relatives, chain, i);
       const std::vector<std::string> below(chain.begin(), chain.begin() + static_cast<std::ptrdiff_t>(i) + 1);
-      MK_TRY(parts.layers.unpack(below, config.diff_ids[i], tar, job.lease.scratch_name(), bytes_read));
+      MK_TRY(parts.layers.unpack(below, config.diff_ids[i], source, job.lease.scratch_name()));
     }
     out.info.size += parts.layers.size(chain[i]);
   }
@@ -271,6 +213,12 @@ Result<StoredImage> pull_image(ImageJob& job, const Reference& reference,
                                const std::vector<RegistryAuth>& credentials,
                                const std::vector<ImagePeer>& peers) {
   MK_TRY(job.lease.open(job.parts->dir, reference.str()));
+  job.relatives = find_relatives(job.parts->layers, job.parts->dir + "/index", [&](const StoredImage& image) {
+    const auto is_in_repository = [&](const std::string& name) {
+      return name.starts_with(reference.name() + "@");
+    };
+    return std::ranges::any_of(image.info.digests, is_in_repository);
+  });
   if (!peers.empty()) {
     if (auto image = pull_from_peers(job, reference, credentials, peers)) return std::move(*image);
   }

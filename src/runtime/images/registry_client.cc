@@ -254,30 +254,46 @@ Result<std::string> RegistryClient::look_up(const std::string& version) {
   return std::move(fetched.digest);
 }
 
-Result<void> RegistryClient::download(const Descriptor& descriptor, BlobWriter& writer,
-                                      PullCounter& counter) {
+Result<void> RegistryClient::download(const Descriptor& descriptor, BlobSink& sink, PullCounter& counter) {
   net::CurlRequest request = request_to(url("blobs", descriptor.digest));
-  const std::int64_t have = writer.size();
+  const std::int64_t have = sink.size();
   if (have > 0) request.headers.push_back("Range: bytes=" + std::to_string(have) + "-");
   bool first = true;
   constexpr std::uint64_t kBlobBytesMax = std::uint64_t{256} << 30;  // for a descriptor without a size
   request.sink.emplace(kBlobBytesMax, [&](int status, std::string_view bytes) -> Result<void> {
     if (std::exchange(first, false) && status != 206 && have > 0) {
       counter.received -= have;
-      MK_TRY(writer.restart());
+      MK_TRY(sink.restart());
     }
-    if (descriptor.size > 0 && writer.size() + static_cast<std::int64_t>(bytes.size()) > descriptor.size)
+    if (descriptor.size > 0 && sink.size() + static_cast<std::int64_t>(bytes.size()) > descriptor.size)
       return Error(Reason::kInvalid,
                    endpoint_.host + ": blob " + descriptor.digest + " is longer than its manifest specifies");
     counter.received += static_cast<std::int64_t>(bytes.size());
-    return writer.write(bytes);
+    return sink.write(bytes);
   });
   MK_ASSIGN(const net::CurlAnswer answer, call(request));
   if (answer.status == 416) {  // the partial file is not what the registry has
     counter.received -= have;
-    return writer.restart();
+    return sink.restart();
   }
   if (answer.status != 200 && answer.status != 206) return explain(answer, "blob " + descriptor.digest);
+  return ok();
+}
+
+Result<void> RegistryClient::receive(const Descriptor& descriptor, BlobSink& sink, PullCounter& counter) {
+  std::int64_t furthest = sink.size();
+  for (int fruitless = 0; descriptor.size <= 0 || sink.size() != descriptor.size;) {
+    auto result = download(descriptor, sink, counter);
+    // A broken connection is resumed for as long as each attempt gets further than all before it.
+    const bool has_advanced = sink.size() > furthest;
+    furthest = std::max(furthest, sink.size());
+    if (!result.ok() && result.error().is(Reason::kServiceUnavailable) && has_advanced) continue;
+    if (!result.ok()) return result;
+    if (descriptor.size <= 0 || sink.size() >= descriptor.size) break;
+    if (!has_advanced && ++fruitless > kRetriesMax)
+      return Error(Reason::kServiceUnavailable,
+                   endpoint_.host + ": blob " + descriptor.digest + " was truncated on every attempt");
+  }
   return ok();
 }
 
@@ -290,19 +306,9 @@ Result<void> RegistryClient::blob(const Descriptor& descriptor, const BlobStore&
   auto writer = store.writer(descriptor.digest);
   MK_TRY(writer.open());
   counter.received += writer.size();
-  std::int64_t furthest = writer.size();
-  for (int fruitless = 0; descriptor.size <= 0 || writer.size() != descriptor.size;) {
-    auto result = download(descriptor, writer, counter);
-    if (!result.ok() && result.error().is(Reason::kInvalid)) writer.discard();
-    // A broken connection is resumed for as long as each attempt gets further than all before it.
-    const bool has_advanced = writer.size() > furthest;
-    furthest = std::max(furthest, writer.size());
-    if (!result.ok() && result.error().is(Reason::kServiceUnavailable) && has_advanced) continue;
-    if (!result.ok()) return result;
-    if (descriptor.size <= 0 || writer.size() >= descriptor.size) break;
-    if (!has_advanced && ++fruitless > kRetriesMax)
-      return Error(Reason::kServiceUnavailable,
-                   endpoint_.host + ": blob " + descriptor.digest + " was truncated on every attempt");
+  if (auto received = receive(descriptor, writer, counter); !received.ok()) {
+    if (received.error().is(Reason::kInvalid)) writer.discard();
+    return received;
   }
   auto committed = writer.commit();
   if (!committed.ok()) return std::move(committed).error().wrap(endpoint_.host);

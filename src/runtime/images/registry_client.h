@@ -40,6 +40,9 @@ class RegistryClient {
   // Into the store, continuing where an earlier attempt ended. kInvalid when the registry lies about the
   // content.
   Result<void> blob(const Descriptor& descriptor, const BlobStore& store, PullCounter& counter);
+  // Gives `sink` the bytes that it lacks, and resumes broken connections. The caller checks the digest.
+  Result<void> receive(const Descriptor& descriptor, BlobSink& sink, PullCounter& counter);
+  const std::string& host() const { return endpoint_.host; }
   // The credentials, if the registry has asked for any so far.
   std::optional<RegistryAuth> used_credentials();
   // Returns whether the registry asked for credentials and then answered with an error status.
@@ -53,7 +56,7 @@ class RegistryClient {
   Result<void> authenticate(const std::string& challenge);
   Result<std::string> fetch_token(const std::map<std::string, std::string>& parameters,
                                   const std::optional<RegistryAuth>& auth);
-  Result<void> download(const Descriptor& descriptor, BlobWriter& writer, PullCounter& counter);
+  Result<void> download(const Descriptor& descriptor, BlobSink& sink, PullCounter& counter);
   Error explain(const net::CurlAnswer& answer, const std::string& what);
   std::string url(const std::string& kind, const std::string& what) const;
 

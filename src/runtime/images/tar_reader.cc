@@ -24,14 +24,18 @@ Error TarReader::failure(std::string_view why) const {
 }
 
 Result<void> TarReader::open(const std::string& path, std::atomic<std::int64_t>* bytes_read) {
-  path_ = path;
   bytes_read_ = bytes_read;
   // Standard input may be a socket, which cannot be opened by its path.
   file_ =
       UniqueFd(path == "/dev/stdin" ? ::fcntl(0, F_DUPFD_CLOEXEC, 0) : sys::open(path, O_RDONLY | O_CLOEXEC));
   if (!file_) return Error(Reason::kInvalid, sys_error("open", path).message());
+  return start(file_.get(), path);
+}
+
+Result<void> TarReader::start(int input, const std::string& name) {
+  path_ = name;
   scratch_.resize(2 * kTarPieceMax);
-  MK_ASSIGN(decompressor_.process, rt::SandboxedProcess::start(decompressor_.program, {file_.get()}));
+  MK_ASSIGN(decompressor_.process, rt::SandboxedProcess::start(decompressor_.program, {input}));
   MK_ASSIGN(parser_.process, rt::SandboxedProcess::start(parser_.program, {}));
   return ok();
 }
@@ -148,7 +152,7 @@ Result<std::optional<TarHeader>> TarReader::next() {
   }
 }
 
-Result<void> TarReader::copy_to(int fd, DiskReserve& reserve) {
+Result<void> TarReader::copy_to(int fd, DiskReserve& reserve, const PieceFilter& filter) {
   const auto size = static_cast<std::uint64_t>(entry_size_);
   std::uint64_t end = 0;
   for (;;) {
@@ -163,6 +167,7 @@ Result<void> TarReader::copy_to(int fd, DiskReserve& reserve) {
     if (!in.is_complete() || offset > size || bytes.size() > size - offset)
       return failure("an entry has content beyond its size");
     MK_TRY(reserve.admit(fd, bytes.size()));
+    if (filter && !filter(offset, bytes)) continue;
     if ((offset != end && ::lseek(fd, static_cast<off_t>(offset), SEEK_SET) < 0) || !write_fully(fd, bytes))
       return sys_error("unpack", path_);
     end = offset + bytes.size();

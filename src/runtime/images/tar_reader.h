@@ -1,6 +1,7 @@
 #pragma once
 
 #include <atomic>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -28,10 +29,14 @@ class TarReader {
 
   // `bytes_read` grows by the bytes of the file that have been read.
   Result<void> open(const std::string& path, std::atomic<std::int64_t>* bytes_read = nullptr);
+  // Instead of open(): reads the descriptor `input`, which messages call `name`.
+  Result<void> start(int input, const std::string& name);
   // The next entry; nullopt at the end.
   Result<std::optional<TarHeader>> next();
-  // Writes the current entry's content to the empty file `fd`, sparse where the tar is.
-  Result<void> copy_to(int fd, DiskReserve& reserve);
+  // Writes the current entry's content to the empty file `fd`, sparse where the tar is. `filter` sees each
+  // piece first, and leaves a hole by returning false.
+  using PieceFilter = std::function<bool(std::uint64_t offset, std::string_view bytes)>;
+  Result<void> copy_to(int fd, DiskReserve& reserve, const PieceFilter& filter = nullptr);
   // After the last entry: reads what follows it, and returns the digest of the whole tar.
   Result<std::string> finish();
 

@@ -13,6 +13,7 @@
 #include <map>
 #include <string_view>
 
+#include "images/similar_layers.h"
 #include "images/tar_reader.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
@@ -37,10 +38,10 @@ bool mark_opaque(int directory) {
 
 class Unpacker {
  public:
-  Unpacker(std::string target, std::vector<std::string> parents)
-      : target_(std::move(target)), parents_(std::move(parents)) {}
+  Unpacker(const LayerSource& source, std::string target, std::vector<std::string> parents)
+      : source_(source), target_(std::move(target)), parents_(std::move(parents)) {}
 
-  Result<UnpackedLayer> run(const std::string& tar_path, std::atomic<std::int64_t>* bytes_read);
+  Result<UnpackedLayer> run();
 
  private:
   // An entry's place: its folder, open, and its name in there.
@@ -67,10 +68,14 @@ class Unpacker {
     return Error(Reason::kInvalid, "layer entry \"" + std::string(path) + "\": " + std::string(why));
   }
 
+  const LayerSource& source_;
   std::string target_;
   std::vector<std::string> parents_;
   UniqueFd root_;
+  std::vector<UniqueFd> similar_;
   TarReader tar_;
+  ContentHasher hasher_;
+  KnownContents contents_;
   std::int64_t size_ = 0;
   DiskReserve reserve_;
   std::map<std::string, std::array<timespec, 2>> folder_times_;  // by path
@@ -87,6 +92,7 @@ Result<UniqueFd> Unpacker::open_folder(const std::string& path) {
 
 // Mode and owner as the nearest layer below has them.
 Result<void> Unpacker::make_implied(int at, const std::string& name, const std::string& path) {
+  if (source_.stream) MK_TRY(source_.stream->await_parents());
   MK_TRY(reserve_.admit(at, 0));
   if (sys::mkdirat(at, name, 0755) != 0 && errno != EEXIST) return sys_error("create in layer", path);
   const std::string above = "./" + path.substr(0, path.size() - name.size());
@@ -180,8 +186,16 @@ Result<void> Unpacker::make_folder(const Place& place) {
 Result<void> Unpacker::make_file(const Place& place, std::int64_t size) {
   const UniqueFd fd(
       sys::openat(place.folder.get(), place.name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
-  if (!fd) return sys_error("create in layer", place.path);
-  MK_TRY(tar_.copy_to(fd.get(), reserve_));
+  struct stat info;
+  if (!fd || ::fstat(fd.get(), &info) != 0) return sys_error("create in layer", place.path);
+  TwinFile twin(similar_, place.path, size);
+  hasher_.begin(place.path, size);
+  MK_TRY(tar_.copy_to(fd.get(), reserve_, [&](std::uint64_t offset, std::string_view bytes) {
+    hasher_.add(offset, bytes);
+    return !twin.matches(offset, bytes);
+  }));
+  MK_TRY(twin.share_with(fd.get()));
+  hasher_.finish(info.st_ino, contents_);
   size_ += std::min(size, std::numeric_limits<std::int64_t>::max() - size_);  // sparse files can add up
   return ok();
 }
@@ -286,10 +300,13 @@ void Unpacker::set_folder_times() {
     if (auto fd = open_folder(path); fd.ok()) ::futimens(fd->get(), times.data());
 }
 
-Result<UnpackedLayer> Unpacker::run(const std::string& tar_path, std::atomic<std::int64_t>* bytes_read) {
+Result<UnpackedLayer> Unpacker::run() {
   root_ = UniqueFd(sys::open(target_, O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (!root_) return sys_error("open", target_);
-  MK_TRY(tar_.open(tar_path, bytes_read));
+  for (const std::string& tree : source_.similar)
+    if (UniqueFd fd(sys::open(tree, O_PATH | O_DIRECTORY | O_CLOEXEC)); fd) similar_.push_back(std::move(fd));
+  MK_TRY(source_.stream ? tar_.start(source_.stream->socket, source_.path)
+                        : tar_.open(source_.path, source_.bytes_read));
   for (;;) {
     MK_ASSIGN(const auto entry, tar_.next());
     if (!entry) break;
@@ -299,16 +316,15 @@ Result<UnpackedLayer> Unpacker::run(const std::string& tar_path, std::atomic<std
   UnpackedLayer out;
   MK_ASSIGN(out.diff_id, tar_.finish());
   out.size = size_;
+  out.contents = std::move(contents_);
   return out;
 }
 
 }  // namespace
 
-Result<UnpackedLayer> unpack_layer(const std::string& tar_path, const std::string& target,
-                                   const std::vector<std::string>& parents,
-                                   std::atomic<std::int64_t>* bytes_read) {
-  Unpacker unpacker(target, parents);
-  return unpacker.run(tar_path, bytes_read);
+Result<UnpackedLayer> unpack_layer(const LayerSource& source, const std::string& target,
+                                   const std::vector<std::string>& parents) {
+  return Unpacker(source, target, parents).run();
 }
 
 }  // namespace mk::runtime
