@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <condition_variable>
 #include <cstdlib>
 #include <deque>
 #include <mutex>
@@ -20,7 +21,7 @@ constexpr auto kHandleIdleMax = std::chrono::seconds(10);
 class HandlePool {
  public:
   static HandlePool& instance() {
-    static HandlePool& pool = *new HandlePool;  // its thread may outlive main()
+    static HandlePool& pool = *new HandlePool;  // transfers may still run when the process exits
     return pool;
   }
 
@@ -35,12 +36,14 @@ class HandlePool {
 
   void keep(CURL* handle, std::string trust) {
     const std::lock_guard lock(mutex_);
+    if (is_closed_) return;  // the process is exiting
     idle_.push_front({handle, std::move(trust), std::chrono::steady_clock::now() + kHandleIdleMax});
     if (idle_.size() > kIdleHandlesMax) close_oldest();
-    if (has_thread_) return;
+    if (is_expiring_) return;
     try {
-      std::thread([this] { expire(); }).detach();
-      has_thread_ = true;
+      if (expirer_.joinable()) expirer_.join();
+      expirer_ = std::thread([this] { expire(); });
+      is_expiring_ = true;
     } catch (const std::system_error&) {
       close_oldest();
     }
@@ -55,11 +58,16 @@ class HandlePool {
 
   // OpenSSL frees its state at exit, and no connection may be closed after that.
   HandlePool() {
-    std::atexit([] {
-      HandlePool& pool = instance();
-      const std::lock_guard lock(pool.mutex_);
-      while (!pool.idle_.empty()) pool.close_oldest();
-    });
+    std::atexit([] { instance().close(); });
+  }
+
+  void close() {
+    std::unique_lock lock(mutex_);
+    is_closed_ = true;
+    while (!idle_.empty()) close_oldest();
+    lock.unlock();
+    closed_.notify_all();
+    if (expirer_.joinable()) expirer_.join();
   }
 
   void close_oldest() {
@@ -70,21 +78,20 @@ class HandlePool {
   void expire() {
     std::unique_lock lock(mutex_);
     while (!idle_.empty()) {
-      const auto left = idle_.back().until - std::chrono::steady_clock::now();
-      if (left.count() <= 0) {
+      const auto until = idle_.back().until;
+      if (until <= std::chrono::steady_clock::now())
         close_oldest();
-        continue;
-      }
-      lock.unlock();
-      std::this_thread::sleep_for(left);
-      lock.lock();
+      else
+        closed_.wait_until(lock, until);
     }
-    has_thread_ = false;
+    is_expiring_ = false;
   }
 
   std::mutex mutex_;
   std::deque<IdleHandle> idle_;  // the newest first
-  bool has_thread_ = false;
+  std::condition_variable closed_;
+  std::thread expirer_;  // runs only while handles wait
+  bool is_expiring_ = false, is_closed_ = false;
 };
 
 }  // namespace

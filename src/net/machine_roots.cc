@@ -37,7 +37,7 @@ std::vector<std::string> files_of_root_directories() {
   return out;
 }
 
-std::string read_machine_roots() {
+std::string read_root_files(MalformedRoots malformed) {
   constexpr std::string_view kBegin = "-----BEGIN CERTIFICATE-----", kEnd = "-----END CERTIFICATE-----";
   std::string out;
   std::unordered_set<std::string> seen;
@@ -47,13 +47,18 @@ std::string read_machine_roots() {
       const auto begin = text.rfind(kBegin, end);
       if (begin == std::string::npos) continue;
       const auto [pem, is_new] = seen.insert(text.substr(begin, end + kEnd.size() - begin));
-      if (is_new && (!verify || is_certificate(*pem))) out.append(*pem).append("\n");
+      if (is_new && (!verify || malformed == MalformedRoots::kKept || is_certificate(*pem)))
+        out.append(*pem).append("\n");
     }
   };
   // A malformed CA would hide those after it. Parsing is slow, so the distribution's bundle is believed.
   add(trusted_roots(), !environment_variable("SSL_CERT_FILE").empty());
   for (const std::string& path : files_of_root_directories()) add(path, true);
   return out;
+}
+
+std::string read_machine_roots() {
+  return read_root_files(MalformedRoots::kLeftOut);
 }
 
 void use_machine_roots(std::string pem) {

@@ -9,7 +9,6 @@
 #include <mutex>
 
 #include "mk/base/sys.h"
-#include "mk/net/machine_roots.h"
 #include "mk/pki/sha256.h"
 #include "trusted_roots.h"
 
@@ -70,7 +69,7 @@ std::shared_ptr<const RootStore> RootStore::of_machine() {
 
 RootStore::RootStore(std::string version)
     : version_(std::move(version)),
-      certificates_(parse_roots(read_machine_roots())),
+      certificates_(parse_roots(read_root_files(MalformedRoots::kKept))),
       store_(make_root_store(certificates_)) {}
 
 RootStore::~RootStore() {

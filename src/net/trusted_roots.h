@@ -13,6 +13,11 @@ std::string trusted_roots(const std::string& root = "");
 // The paths of all entries of the certificate directories (SSL_CERT_DIR).
 std::vector<std::string> files_of_root_directories();
 
+// The text of read_machine_roots(). A caller that parses each certificate by itself need not have them
+// checked.
+enum class MalformedRoots { kLeftOut, kKept };
+std::string read_root_files(MalformedRoots malformed);
+
 // What use_machine_roots() was given; "" if this process reads the files itself.
 const std::string& given_machine_roots();
 

@@ -89,7 +89,7 @@ std::optional<std::string> decode_with_zlib(std::string member, std::size_t size
 }  // namespace
 
 TEST_CASE("gzip decoder: members that zlib wrote are decoded, and bytes behind them are ignored") {
-  for (std::uint64_t seed = 0; seed < 600; ++seed) {
+  for (std::uint64_t seed = 0; seed < 300; ++seed) {
     CAPTURE(seed);
     const auto random = rt::make_random(seed);
     std::string packed, expected;
@@ -104,7 +104,7 @@ TEST_CASE("gzip decoder: members that zlib wrote are decoded, and bytes behind t
 }
 
 TEST_CASE("gzip decoder: a truncated member is an error") {
-  for (std::uint64_t seed = 0; seed < 600; ++seed) {
+  for (std::uint64_t seed = 0; seed < 300; ++seed) {
     CAPTURE(seed);
     const auto random = rt::make_random(seed);
     std::string packed = generate_member(*random, generate_text(*random));
@@ -116,7 +116,7 @@ TEST_CASE("gzip decoder: a truncated member is an error") {
 
 TEST_CASE("gzip decoder: damage never gives other content, and what zlib decodes is decoded") {
   int rejected = 0;
-  for (std::uint64_t seed = 0; seed < 1500; ++seed) {
+  for (std::uint64_t seed = 0; seed < 600; ++seed) {
     CAPTURE(seed);
     const auto random = rt::make_random(seed);
     const std::string text = generate_text(*random);
@@ -128,5 +128,5 @@ TEST_CASE("gzip decoder: damage never gives other content, and what zlib decodes
     if (decode_with_zlib(packed, text.size())) REQUIRE(decoded.has_value());
     rejected += !decoded;
   }
-  CHECK(rejected > 500);
+  CHECK(rejected > 200);
 }

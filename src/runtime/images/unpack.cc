@@ -58,10 +58,11 @@ class Unpacker {
   Result<void> add(const TarHeader& entry);
   Result<void> make_whiteout(const Place& place, const std::string& hidden);
   Result<void> make_folder(const Place& place);
-  Result<void> make_file(const Place& place, std::int64_t size);
+  Result<void> make_file(const Place& place, const TarHeader& entry);
   Result<void> make_link(const Place& place, TarHeader entry);
   Result<void> make_special(const Place& place, const TarHeader& entry);
-  Result<void> set_attributes(const Place& place, const TarHeader& entry);
+  // `file` is the open entry, if there is a descriptor: it saves resolving the name for each attribute.
+  Result<void> set_attributes(const Place& place, const TarHeader& entry, int file = -1);
   void set_folder_times();
 
   static Error invalid(std::string_view path, std::string_view why) {
@@ -183,7 +184,8 @@ Result<void> Unpacker::make_folder(const Place& place) {
   return ok();
 }
 
-Result<void> Unpacker::make_file(const Place& place, std::int64_t size) {
+Result<void> Unpacker::make_file(const Place& place, const TarHeader& entry) {
+  const std::int64_t size = entry.size;
   const UniqueFd fd(
       sys::openat(place.folder.get(), place.name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
   struct stat info;
@@ -197,7 +199,7 @@ Result<void> Unpacker::make_file(const Place& place, std::int64_t size) {
   MK_TRY(twin.share_with(fd.get()));
   hasher_.finish(info.st_ino, contents_);
   size_ += std::min(size, std::numeric_limits<std::int64_t>::max() - size_);  // sparse files can add up
-  return ok();
+  return set_attributes(place, entry, fd.get());
 }
 
 // As in containerd, the attributes of the link replace those of its target.
@@ -222,24 +224,26 @@ Result<void> Unpacker::make_special(const Place& place, const TarHeader& entry) 
 }
 
 // Owner before mode (a change of owner clears setuid) and before capabilities, times last.
-Result<void> Unpacker::set_attributes(const Place& place, const TarHeader& entry) {
+Result<void> Unpacker::set_attributes(const Place& place, const TarHeader& entry, int file) {
   const std::string& name = place.name;
   const int at = place.folder.get();
   const bool link = entry.type == S_IFLNK;
-  if (sys::fchownat(at, name, entry.uid, entry.gid) != 0)
+  if ((file >= 0 ? ::fchown(file, entry.uid, entry.gid) : sys::fchownat(at, name, entry.uid, entry.gid)) != 0)
     return errno == EINVAL
                ? invalid(place.path,
                          fmt::format("belongs to {}:{}, which this node's user namespace does not map",
                                      entry.uid, entry.gid))
                : sys_error("chown", place.path);
-  if (!link && sys::fchmodat(at, name, entry.permissions) != 0) return sys_error("chmod", place.path);
-  const std::string through = "/proc/self/fd/" + std::to_string(at) + "/" + name;
+  if (!link &&
+      (file >= 0 ? ::fchmod(file, entry.permissions) : sys::fchmodat(at, name, entry.permissions)) != 0)
+    return sys_error("chmod", place.path);
   for (const auto& [key, value] : entry.xattrs) {
     // Never trusted.overlay.*, with which a layer could redirect reads to other folders.
     if (key != "security.capability" && !key.starts_with("user.") && !key.starts_with("system.posix_acl_"))
       continue;
     if (key.starts_with(kUserOverlayPrefix) && in_user_namespace()) continue;
     MK_TRY(reserve_.admit(at, value.size()));
+    const std::string through = "/proc/self/fd/" + std::to_string(at) + "/" + name;
     if (sys::lsetxattr(through, key, value.data(), value.size(), 0) != 0 && errno != ENOTSUP &&
         errno != EPERM)
       return sys_error("set extended attribute of", place.path);
@@ -250,7 +254,7 @@ Result<void> Unpacker::set_attributes(const Place& place, const TarHeader& entry
   times[1].tv_nsec = static_cast<long>(entry.mtime_nanoseconds);
   if (entry.type == S_IFDIR)
     folder_times_[place.path] = times;
-  else if (sys::utimensat(at, name, times.data()) != 0)
+  else if ((file >= 0 ? ::futimens(file, times.data()) : sys::utimensat(at, name, times.data())) != 0)
     return sys_error("set times of", place.path);
   return ok();
 }
@@ -273,8 +277,7 @@ Result<void> Unpacker::add(const TarHeader& entry) {
       MK_TRY(make_folder(place));
       break;
     case S_IFREG:
-      MK_TRY(make_file(place, entry.size));
-      break;
+      return make_file(place, entry);
     case S_IFLNK:
       if (!entry.symlink) return invalid(path, "is a symbolic link to nothing readable");
       if (sys::symlinkat(*entry.symlink, place.folder.get(), place.name) != 0)
