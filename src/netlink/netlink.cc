@@ -67,12 +67,12 @@ std::optional<int> split_netlink_answers(std::string_view datagram, std::uint32_
     std::string answer(datagram.substr(0, header.nlmsg_len));
     datagram.remove_prefix(std::min<std::size_t>(NLMSG_ALIGN(header.nlmsg_len), datagram.size()));
     if (header.nlmsg_seq != sequence) continue;
-    if (header.nlmsg_type == NLMSG_DONE) return 0;
     answer.resize(std::max<std::size_t>(NLMSG_ALIGN(answer.size()), kShortestAnswer));
-    if (header.nlmsg_type == NLMSG_ERROR) {
+    // A dump that has failed has the error in its last message.
+    if (header.nlmsg_type == NLMSG_ERROR || header.nlmsg_type == NLMSG_DONE) {
       int error = 0;
       std::memcpy(&error, answer.data() + NLMSG_HDRLEN, sizeof error);
-      return error == INT_MIN ? EBADMSG : -error;
+      return error == INT_MIN ? EBADMSG : -std::min(error, 0);
     }
     if (answers != nullptr) answers->push_back(std::move(answer));
   }

@@ -12,10 +12,6 @@
 // The answer of /diagnosis: what `mk doctor` needs and only the node knows.
 namespace mk::kubelet {
 
-// The listening ports in the text of /proc/net/tcp or tcp6. The value tells whether other pods can reach the
-// port, which a listener on the loopback interface does not allow.
-void add_listeners(std::string_view table, std::map<int, bool>& ports);
-
 // Blocks. `volumes` is by the pod's uid.
 api::Json diagnosis_of(const std::vector<PodUsage>& pods,
                        const std::map<std::string, std::vector<VolumeReport>>& volumes);
