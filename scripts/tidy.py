@@ -25,6 +25,8 @@ BANS = (  # pattern, rooms where it is allowed, what to do instead
     (re.compile(r"\basio::detached\b"), {"rt"}, "nothing runs unowned: use a rt::Group"),
     (re.compile(r"\.detach\(\)"), {"rt"}, "nothing runs unowned: use the blocking pool"),
 )
+# A loop that does nothing but yield takes a whole processor while it waits.
+SPINS = re.compile(r"\b(while|for) \([^\n]*\)\s*(YIELD|\{\s*YIELD\s*\})".replace("YIELD", r"co_await (rt::)?(yield|when_idle)\(\);"))
 OPENS_FUNCTION = re.compile(r"^( {0,2})[A-Za-z_~].*\)[^;]*\{$")
 
 
@@ -64,6 +66,10 @@ def offences(path):
     yield from checked_calls.offences(os.path.relpath(path, ROOT), "\n".join(lines))
     yield from volume_deletions.offences(os.path.relpath(path, ROOT), "\n".join(lines))
     room = room_of(path)
+    if not path.endswith("_test.cc"):
+        text = "\n".join(lines)
+        for spin in SPINS.finditer(text):
+            yield text.count("\n", 0, spin.start()) + 1, "a loop that only yields takes a whole processor: wait for an rt::Event"
     if len(lines) > FILE_LINES:
         yield 1, f"{len(lines)} lines; a file has at most {FILE_LINES}"
     for number, line in enumerate(lines, 1):

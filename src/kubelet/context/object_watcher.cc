@@ -90,11 +90,14 @@ rt::Task<> ObjectWatcher::announce(std::shared_ptr<Entry> entry) {
 // The informer's tasks refer to the entry, which therefore lives until they have ended.
 rt::Task<> ObjectWatcher::retire(std::shared_ptr<Entry> entry) {
   co_await entry->group.stop();
+  --retiring_count_;
+  retired_.notify_all();
 }
 
 void ObjectWatcher::release(const std::shared_ptr<Entry>& entry) {
   const auto found = entries_.find(entry->id);
   if (found == entries_.end() || found->second != entry) return;
+  ++retiring_count_;
   retiring_.spawn("end of watch " + entry->id, retire(entry));
   entries_.erase(found);
 }
@@ -103,7 +106,7 @@ rt::Task<> ObjectWatcher::stop() {
   auto entries = std::move(entries_);
   entries_.clear();
   for (auto& [id, entry] : entries) co_await entry->group.stop();
-  while (retiring_.size() != 0) co_await rt::yield();
+  while (retiring_count_ != 0) co_await retired_.wait();
 }
 
 }  // namespace mk::kubelet

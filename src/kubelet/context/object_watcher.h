@@ -6,6 +6,7 @@
 #include <memory>
 
 #include "mk/client/informer.h"
+#include "mk/rt/event.h"
 #include "mk/rt/group.h"
 #include "mk/rt/loop.h"
 
@@ -52,13 +53,15 @@ class ObjectWatcher {
                                   std::string field_selector, Listener listener);
   void release(const std::shared_ptr<Entry>& entry);
   static rt::Task<> announce(std::shared_ptr<Entry> entry);
-  static rt::Task<> retire(std::shared_ptr<Entry> entry);
+  rt::Task<> retire(std::shared_ptr<Entry> entry);
 
   rt::Loop& loop_;
   client::Client& client_;
   rt::Clock& clock_;
   rt::Random& random_;
   std::map<std::string, std::shared_ptr<Entry>> entries_;
+  std::size_t retiring_count_ = 0;
+  rt::Event retired_;
   rt::Group retiring_;
 };
 

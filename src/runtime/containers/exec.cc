@@ -133,20 +133,22 @@ Error not_running(const std::string& id) {
   return Error(Reason::kConflict, "container " + id + " is not running");
 }
 
-rt::Task<> read_all(rt::AsyncFd* stream, std::shared_ptr<std::string> kept, std::size_t most) {
+// What a program has written, up to a limit for each stream.
+struct ExecOutput {
+  std::string out, err;
+  int open_streams = 2;
+  rt::Event closed;
+};
+
+rt::Task<> read_all(rt::AsyncFd* stream, std::shared_ptr<ExecOutput> output, std::string* kept,
+                    std::size_t most) {
   while (stream != nullptr) {
     auto data = co_await stream->read_some(16384);
-    if (!data.ok() || data->empty()) co_return;
+    if (!data.ok() || data->empty()) break;
     kept->append(*data, 0, most - std::min(most, kept->size()));
   }
-}
-
-rt::Task<> read_both(rt::AsyncFd* out, std::shared_ptr<std::string> out_text, rt::AsyncFd* err,
-                     std::shared_ptr<std::string> err_text, std::size_t most, rt::Executor executor) {
-  rt::Group group(executor);
-  group.spawn("exec output", read_all(out, out_text, most));
-  co_await read_all(err, err_text, most);
-  while (group.size() > 0) co_await rt::yield();
+  --output->open_streams;
+  output->closed.notify_all();
 }
 
 // A connected socket, made inside the namespace `path`; the thread returns to its own.
@@ -241,22 +243,22 @@ rt::Task<Result<ExecResult>> RuncRuntime::exec_sync(std::string id, std::vector<
   if (!opened.ok()) co_return std::move(opened).error();
   const auto deadline = clock_.mono() + (timeout > rt::Duration::zero() ? timeout : std::chrono::hours(24));
   const auto session = std::move(*opened);
-  auto out = std::make_shared<std::string>(), err = std::make_shared<std::string>();
+  const auto output = std::make_shared<ExecOutput>();
   rt::Group readers(loop_.executor());
-  readers.spawn("exec streams",
-                read_both(session->output(), out, session->error(), err, output_max, loop_.executor()));
+  readers.spawn("exec output", read_all(session->output(), output, &output->out, output_max));
+  readers.spawn("exec errors", read_all(session->error(), output, &output->err, output_max));
   auto code = co_await rt::with_timeout(clock_, deadline - clock_.mono(), session->wait());
   ExecResult result;
   result.timed_out = !code;
   if (code && code->ok()) result.exit_code = **code;
   // What it wrote is in the pipes; who inherited them may keep them open for ever.
   const auto drained_by = clock_.mono() + kDrainTime;
-  while (code && readers.size() > 0 && clock_.mono() < drained_by)
-    co_await clock_.sleep_for(std::chrono::milliseconds(1));
+  while (code && output->open_streams > 0 && clock_.mono() < drained_by)
+    co_await clock_.wait_until(output->closed, drained_by);
   co_await readers.stop();
   if (code && !code->ok()) co_return std::move(*code).error();
-  result.out = *out;
-  result.err = *err;
+  result.out = output->out;
+  result.err = output->err;
   co_return result;
 }
 
