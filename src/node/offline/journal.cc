@@ -177,7 +177,22 @@ Result<void> Journal::compact(std::uint64_t& end, Changes& changes) {
   return ok();
 }
 
-Result<void> Journal::commit() {
+std::vector<std::string> Journal::new_keys() const {
+  std::vector<std::string> out;
+  for (const auto& [key, value] : staged_)
+    if (!index_.contains(key)) out.push_back(key);
+  return out;
+}
+
+Result<void> Journal::commit(const std::set<std::string>& held) {
+  decltype(staged_) kept;
+  for (const auto& key : held) kept.insert(staged_.extract(key));
+  auto committed = commit_staged();
+  staged_.merge(kept);
+  return committed;
+}
+
+Result<void> Journal::commit_staged() {
   if (staged_.empty() && !compact_) return ok();
   std::uint64_t end = end_;
   Changes changes;

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -25,18 +26,20 @@ class Journal {
   // Stages a change; nullopt erases the key. A value that the file already has is no change.
   void put(const std::string& key, std::optional<std::string> value);
   // Makes all staged changes durable, or none. A failure deletes the outdated file, and the next commit
-  // creates it again.
-  Result<void> commit();
+  // creates it again. The changes of the keys in `held` stay staged.
+  Result<void> commit(const std::set<std::string>& held = {});
   // The next commit leaves no replaced value in the file.
   void request_compaction() { compact_ = true; }
   bool on_disk() const;
-  bool has_staged() const { return !staged_.empty(); }
+  std::size_t staged_count() const { return staged_.size(); }
+  std::vector<std::string> new_keys() const;  // staged, and not in the file
   std::uint64_t bytes_written() const { return bytes_written_; }
 
  private:
   struct Record {
     std::uint64_t offset = 0, size = 0, value_hash = 0;
   };
+  Result<void> commit_staged();
   Result<void> read_index();
   Result<std::string> read_record(const Record& record) const;
   Result<void> write_at(int fd, std::uint64_t offset, std::string_view bytes);

@@ -131,6 +131,47 @@ TEST_CASE("offline: heartbeats write nothing, and Secrets go with their pod or t
   CHECK_FALSE(rebooted.get(token));
 }
 
+TEST_CASE("offline: a pod that runs once causes no write until another pod needs its Secret, or mk stops") {
+  TempDir dir;
+  const std::string pods = own_pods_key("n1"), secret = list_key(kSecrets, "ns", "", "metadata.name=s"),
+                    token = token_key(yaml("{spec: {boundObjectRef: {uid: Never}}}"));
+  const auto with_pod = [&](const std::string& policy) {
+    Batch batch;
+    batch.objects[pods + "ns/" + policy] =
+        yaml("{metadata: {namespace: ns, uid: " + policy + "}, spec: {restartPolicy: " + policy +
+             ", volumes: [{secret: {secretName: s}}]}}");
+    return batch;
+  };
+  SavedObjects saved(dir.path(), "n1");
+  REQUIRE(saved.keep_secrets(true).ok());
+  REQUIRE(saved.save(Batch{{pods}, {}}).ok());
+  const std::string file = *read_file(dir.path() + "/state");
+  Batch job = with_pod("Never");
+  job.lists = {secret};
+  job.objects[secret + "ns/s"] = yaml("{metadata: {name: s}}");
+  job.objects[token] = yaml("{status: {token: t}}");
+  REQUIRE(saved.save(job).ok());
+  CHECK(*read_file(dir.path() + "/state") == file);
+  SECTION("the pod is deleted") {
+    REQUIRE(saved.save(Batch{{}, {{pods + "ns/Never", {}}}}).ok());
+    REQUIRE(saved.save_all().ok());
+    CHECK(*read_file(dir.path() + "/state") == file);
+  }
+  SECTION("another pod uses the Secret") {
+    REQUIRE(saved.save(with_pod("Always")).ok());
+    SavedObjects rebooted(dir.path(), "n1");
+    CHECK(rebooted.list(pods).value().size() == 1);
+    CHECK(rebooted.list(secret).value().size() == 1);
+    CHECK_FALSE(rebooted.get(token));
+  }
+  SECTION("mk stops") {
+    REQUIRE(saved.save_all().ok());
+    SavedObjects restarted(dir.path(), "n1");
+    CHECK(restarted.list(pods).value().size() == 1);
+    CHECK(restarted.get(token));
+  }
+}
+
 TEST_CASE("offline: a pod starts only if it cannot run elsewhere") {
   std::map<std::string, api::Object> volumes{
       {"local", yaml("{spec: {accessModes: [ReadWriteOnce], nodeAffinity: {required: {nodeSelectorTerms: "

@@ -40,7 +40,7 @@ void Recorder::start(client::Client& reader) {
 
 rt::Task<> Recorder::stop() {
   co_await tasks_.stop();
-  if (writing_) (void)co_await flush();
+  if (writing_ && (co_await flush()).ok()) (void)co_await thread_.run([this] { return saved_.save_all(); });
 }
 
 rt::Task<bool> Recorder::may_save_secrets(client::Client& reader) {

@@ -10,10 +10,20 @@ namespace mk::node::offline {
 namespace {
 
 constexpr Log kLog("node");
+constexpr std::size_t kHeldRecordsMax = 200;
 
 // A record whose key starts with this lives as long as a pod of the node refers to that name.
 std::string reference(std::string_view ns, std::string_view name) {
   return "@" + std::string(ns) + "/" + std::string(name) + "\n";
+}
+
+std::string reference_in(const std::string& key) {
+  return key.substr(0, key.find('\n') + 1);
+}
+
+// Cluster DNS reads these two.
+std::set<std::string> references_of_node() {
+  return {reference("kube-system", "coredns-custom"), reference("kube-system", "mk-node-hosts")};
 }
 
 std::string retired_key(std::string_view pod_uid) {
@@ -142,29 +152,51 @@ Result<void> SavedObjects::save(const Batch& batch) {
       journal().put(key, encode(key, object.open()));
     }
   }
-  if (journal().has_staged())
-    for (auto& [key, token] : std::exchange(renewed_tokens_, {})) journal().put(key, std::move(token));
   if (pods_left) erase_unreferenced();
-  return journal().commit();
+  const auto held = keys_to_hold();
+  if (journal().staged_count() > held.size())
+    for (auto& [key, token] : std::exchange(renewed_tokens_, {}))
+      if (journal().get(key)) journal().put(key, std::move(token));
+  return journal().commit(held);
+}
+
+void SavedObjects::add_references_of(const api::Object& pod, std::set<std::string>& out) {
+  add_references(pod.part("spec"), pod.ns(), out);
+  out.insert({reference("", pod.uid()), reference("", pod.text_at("spec.runtimeClassName"))});
+  for (const auto source : api::corev1::Pod(pod).spec().volumes()) {
+    const api::Key claim(std::string(pod.ns()), api::volume::claim_of_volume(pod.name(), source));
+    out.insert(reference(claim.ns, claim.name));
+    if (const api::Object volume = volume_of(claim)) out.insert(reference("", volume.name()));
+  }
+}
+
+// Only new keys are held, so the file never keeps an outdated value.
+std::set<std::string> SavedObjects::keys_to_hold() {
+  const std::string own_pods = own_pods_key(node_name_);
+  const auto new_keys = journal().new_keys();
+  std::set<std::string> held, references;
+  for (const auto& key : new_keys) {
+    const api::Object pod = key.starts_with(own_pods) ? get(key) : api::Object();
+    if (!pod || !runs_once(pod)) continue;
+    held.insert(key);
+    add_references_of(pod, references);
+  }
+  if (held.empty()) return held;
+  std::set<std::string> needed = references_of_node();
+  for (const auto& key : journal().keys(own_pods))
+    if (const api::Object pod = held.contains(key) ? api::Object() : get(key)) add_references_of(pod, needed);
+  for (const auto& key : new_keys)
+    if (references.contains(reference_in(key)) && !needed.contains(reference_in(key))) held.insert(key);
+  if (held.size() > kHeldRecordsMax) held.clear();
+  return held;
 }
 
 void SavedObjects::erase_unreferenced() {
-  // Cluster DNS reads these two.
-  std::set<std::string> used{reference("kube-system", "coredns-custom"),
-                             reference("kube-system", "mk-node-hosts")};
-  for (const auto& key : journal().keys(own_pods_key(node_name_))) {
-    const api::Object pod = get(key);
-    if (!pod) continue;
-    add_references(pod.part("spec"), pod.ns(), used);
-    used.insert({reference("", pod.uid()), reference("", pod.text_at("spec.runtimeClassName"))});
-    for (const auto source : api::corev1::Pod(pod).spec().volumes()) {
-      const api::Key claim(std::string(pod.ns()), api::volume::claim_of_volume(pod.name(), source));
-      used.insert(reference(claim.ns, claim.name));
-      if (const api::Object volume = volume_of(claim)) used.insert(reference("", volume.name()));
-    }
-  }
+  std::set<std::string> used = references_of_node();
+  for (const auto& key : journal().keys(own_pods_key(node_name_)))
+    if (const api::Object pod = get(key)) add_references_of(pod, used);
   for (const auto& key : journal().keys("@"))
-    if (!used.contains(key.substr(0, key.find('\n') + 1))) journal().put(key, std::nullopt);
+    if (!used.contains(reference_in(key))) journal().put(key, std::nullopt);
 }
 
 Result<void> SavedObjects::retire(const std::string& pod_uid) {

@@ -33,7 +33,10 @@ class SavedObjects {
 
   // Until this is called, saved Secrets and tokens stay and no new ones are saved.
   Result<void> keep_secrets(bool keep);
+  // The records of pods that never start without a server stay in memory until save_all().
   Result<void> save(const Batch& batch);
+  // With those records, the next mk adopts such pods that still run, also without a server.
+  Result<void> save_all() { return journal().commit(); }
   // On success no later start without a server runs that pod.
   Result<void> retire(const std::string& pod_uid);
 
@@ -48,6 +51,8 @@ class SavedObjects {
   std::string encode(const std::string& key, const api::Object& object) const;
   api::Object volume_of(const api::Key& claim);
   api::Object with_verdict(const api::Object& pod, const api::Object& node);
+  void add_references_of(const api::Object& pod, std::set<std::string>& out);
+  std::set<std::string> keys_to_hold();
   void erase_unreferenced();
 
   Journal journal_;

@@ -54,10 +54,13 @@ bool is_stateful(const api::Object& pod) {
          });
 }
 
+bool runs_once(const api::Object& pod) {
+  return corev1::Pod(pod).spec().restart_policy() == corev1::RestartPolicy::kNever;
+}
+
 std::string reason_to_wait(const api::Object& pod, const api::Object& node, const VolumeOfClaim& volume_of) {
   const auto spec = corev1::Pod(pod).spec();
-  if (spec.restart_policy() == corev1::RestartPolicy::kNever)
-    return "it may already have run, and must run only once";
+  if (runs_once(pod)) return "it may already have run, and must run only once";
   if (is_never_evicted(pod, node)) return "";
   bool pinned = false;
   for (const auto source : spec.volumes()) {

@@ -10,6 +10,9 @@ namespace mk::node::offline {
 // True for a pod of a StatefulSet and for a pod with a PersistentVolumeClaim.
 bool is_stateful(const api::Object& pod);
 
+// True for a pod whose containers are never restarted. Such a pod never starts without a server.
+bool runs_once(const api::Object& pod);
+
 // The saved PersistentVolume of a claim in the pod's namespace; no object if it is unknown.
 using VolumeOfClaim = std::function<api::Object(const std::string& claim)>;
 
