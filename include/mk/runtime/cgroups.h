@@ -36,7 +36,7 @@ class Cgroups {
   std::vector<std::string> missing() const;  // controllers that limits of pods need and this machine lacks
   // False if the kernel has the cpu controller without CONFIG_CFS_BANDWIDTH, or no cpu controller.
   bool has_cpu_quota() const { return has_cpu_quota_; }
-  Usage usage(const std::string& path) const;  // containers/usage.cc
+  Usage usage(const std::string& path, UsageDetail detail = UsageDetail::kAll) const;  // containers/usage.cc
   // Removes the pod's groups; those above stay.
   Result<void> remove_pod(const std::string& parent) const;
   // Removes all of the node's groups, and the root cgroup it was given if that is empty then.

@@ -180,6 +180,12 @@ struct Usage {
   std::vector<DiskTraffic> disks;
   std::optional<Stalls> cpu_stalls, memory_stalls, io_stalls;
 };
+// Each counter costs a file of a cgroup, so a caller asks only for what it shows.
+enum class UsageDetail {
+  kNone,          // only the pods and their containers
+  kCpuAndMemory,  // cpu_ns, memory, working_set, rss, cache, swap and the page faults
+  kAll,
+};
 struct Traffic {
   std::int64_t bytes = 0, packets = 0, errors = 0, dropped = 0;
 };
@@ -280,7 +286,7 @@ class ContainerRuntime {
   // The running container's own stdin/stdout/stderr.
   virtual rt::Task<Result<std::unique_ptr<ExecSession>>> attach(std::string id, ExecOptions options) = 0;
   // Of the pods that run, as of now.
-  virtual rt::Task<std::vector<PodUsage>> usage() = 0;
+  virtual rt::Task<std::vector<PodUsage>> usage(UsageDetail detail) = 0;
   // Opens a TCP connection from inside the pod's network to its loopback, for port-forward.
   virtual rt::Task<Result<rt::AsyncFd>> dial(std::string sandbox_id, int port) = 0;
 };

@@ -196,7 +196,7 @@ rt::Task<> answer_text(Call& call, int status, std::string content_type, std::st
   std::vector<SharedBytes> chunks;
   chunks.emplace_back(std::move(body));
   call.status = status;
-  (void)co_await call.exchange->respond(status, answer_headers(call, content_type), std::move(chunks));
+  (void)co_await send_body(call, status, answer_headers(call, content_type), std::move(chunks));
 }
 
 }  // namespace mk::apiserver

@@ -131,7 +131,7 @@ CriServer::Answer CriServer::reopen_log(const Fields& request) {
 rt::Task<Result<std::vector<Message>>> CriServer::usages(std::string sandbox_id, std::string container_id,
                                                          std::map<std::string, std::string> selector) {
   std::map<std::string, Usage> usage;
-  for (const auto& pod : co_await runtime_.usage())
+  for (const auto& pod : co_await runtime_.usage(UsageDetail::kAll))
     for (const auto& container : pod.containers) usage[container.id] = container.usage;
   std::vector<Message> out;
   for (const auto& pod : co_await runtime_.snapshot()) {

@@ -98,7 +98,7 @@ CriServer::Answer CriServer::update_sandbox(const Fields& request) {
 CriServer::Answer CriServer::sandbox_stats(const Fields& request) {
   MK_CO_ASSIGN(const PodSnapshot pod, co_await find_sandbox(std::string(request.text(1))));
   Message out;
-  for (const auto& usage : co_await runtime_.usage())
+  for (const auto& usage : co_await runtime_.usage(UsageDetail::kAll))
     if (usage.uid == pod.sandbox.pod_uid)
       co_return out.message(1, cri::pod_sandbox_stats(pod.sandbox, usage, context_.clock.now()));
   co_return Error(Reason::kNotFound, "sandbox " + pod.sandbox.id + " does not run");
@@ -108,7 +108,7 @@ CriServer::Answer CriServer::list_sandbox_stats(const Fields& request) {
   const auto filter = Fields::parse(request.text(1)).value_or(Fields());
   const auto pods = co_await runtime_.snapshot();
   Message out;
-  for (const auto& usage : co_await runtime_.usage())
+  for (const auto& usage : co_await runtime_.usage(UsageDetail::kAll))
     for (const auto& pod : pods)
       if (pod.sandbox.pod_uid == usage.uid && pod.sandbox.id.starts_with(filter.text(1)) &&
           cri::selected(pod.sandbox.labels, filter.map(2)))

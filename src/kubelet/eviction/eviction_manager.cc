@@ -115,7 +115,7 @@ rt::Task<Verdict> EvictionManager::observe() {
   if (settings_.enforce_allocatable && settings_.reserved.memory > 0 && seen.contains(Signal::kMemory)) {
     Observation& memory = seen[Signal::kMemory];
     std::int64_t left = memory.capacity - settings_.reserved.memory;
-    for (const PodUsage& pod : co_await context_.runtime.containers->usage())
+    for (const PodUsage& pod : co_await context_.runtime.containers->usage(UsageDetail::kCpuAndMemory))
       left -= std::max<std::int64_t>(0, pod.usage.working_set);
     memory.available = std::min(memory.available, std::max<std::int64_t>(0, left));
   }
@@ -267,7 +267,7 @@ rt::Task<> EvictionManager::measure_processes(std::vector<PodUse>& pods, Signal 
   const auto amount = [signal](const Usage& usage) {
     return std::max<std::int64_t>(0, signal == Signal::kPids ? usage.processes : usage.working_set);
   };
-  for (const PodUsage& used : co_await context_.runtime.containers->usage()) {
+  for (const PodUsage& used : co_await context_.runtime.containers->usage(UsageDetail::kAll)) {
     const auto found = std::find_if(pods.begin(), pods.end(),
                                     [&](const PodUse& each) { return each.pod.uid() == used.uid; });
     if (found == pods.end()) continue;

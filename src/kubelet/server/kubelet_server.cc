@@ -9,7 +9,9 @@
 #include "mk/base/strings.h"
 #include "mk/host/disk_use.h"
 #include "mk/net/account.h"
+#include "mk/net/gzip.h"
 #include "mk/restic/node_job.h"
+#include "mk/rt/compute.h"
 #include "server/configuration.h"
 #include "server/diagnosis.h"
 #include "server/image_files.h"
@@ -29,6 +31,18 @@ namespace {
 constexpr char kSystemLogs[] = "/var/log";
 // Whoever looks once a day finds the last hours each time.
 constexpr rt::Duration kHistoryWanted = std::chrono::hours(25);
+
+constexpr std::size_t kCompressedBytesMin = 1024;
+
+void gzip_body(net::Response& response) {
+  net::GzipWriter writer;
+  std::string compressed;
+  writer.write(response.body, compressed);
+  writer.finish(compressed);
+  response.body = std::move(compressed);
+  response.headers.set("Content-Encoding", "gzip");
+  response.headers.set("Vary", "Accept-Encoding");
+}
 
 net::Response status_response(const Error& error) {
   const int code = http_code(error.reason());
@@ -201,6 +215,9 @@ rt::Task<Result<void>> KubeletServer::route(std::shared_ptr<net::Exchange> excha
                          (context_.options.metrics == nullptr ? "" : context_.options.metrics->text()));
   else
     co_return not_there("404 page not found");
+  if (response->body.size() >= kCompressedBytesMin &&
+      net::accepts_gzip(exchange->request().headers.get("Accept-Encoding")))
+    co_await rt::compute(&context_.pool, [&response] { gzip_body(*response); });
   (void)co_await exchange->respond(std::move(*response));
   co_return ok();
 }
@@ -349,7 +366,7 @@ rt::Task<Result<void>> KubeletServer::serve_claim_usage(std::shared_ptr<net::Exc
 }
 
 rt::Task<std::string> KubeletServer::diagnosis() {
-  auto pods = co_await context_.runtime.containers->usage();
+  auto pods = co_await context_.runtime.containers->usage(UsageDetail::kNone);
   auto volumes = co_await pods_.volume_usage();
   auto describe = [pods = std::move(pods), volumes = std::move(volumes)] {
     return api::to_json(diagnosis_of(pods, volumes));
@@ -359,15 +376,22 @@ rt::Task<std::string> KubeletServer::diagnosis() {
 
 rt::Task<std::string> KubeletServer::stats_text(std::string which) {
   Sample sample;
-  sample.pods = co_await context_.runtime.containers->usage();
+  if (which == "volumes") {
+    sample.pods = co_await context_.runtime.containers->usage(UsageDetail::kNone);
+    sample.volumes = co_await pods_.volume_usage();
+    sample.at = context_.clock.now();
+    co_return volume_metrics(sample);
+  }
+  sample.pods = co_await context_.runtime.containers->usage(which == "resource" ? UsageDetail::kCpuAndMemory
+                                                                                : UsageDetail::kAll);
   auto look = [dir = context_.options.data_dir] { return read_node_usage(dir); };
   sample.node = co_await context_.pool.run(std::move(look));
   sample.at = context_.clock.now();
   rates_.add(sample);
-  if (which == "summary" || which == "volumes") sample.volumes = co_await pods_.volume_usage();
-  if (which == "summary")
+  if (which == "summary") {
+    sample.volumes = co_await pods_.volume_usage();
     sample.files = co_await container_files_.measure(context_.pool, context_.clock, sample.pods);
-  if (which == "volumes") co_return volume_metrics(sample);
+  }
   if (which == "resource") co_return resource_metrics(sample);
   for (const auto& image : context_.runtime.images->list())
     if (!image.names.empty()) sample.images[image.id] = image.names.front();

@@ -201,7 +201,7 @@ rt::Task<Result<std::unique_ptr<ExecSession>>> FakeRuntime::exec(std::string id,
 rt::Task<Result<std::unique_ptr<ExecSession>>> FakeRuntime::attach(std::string id, ExecOptions) {
   co_return unknown(id);
 }
-rt::Task<std::vector<PodUsage>> FakeRuntime::usage() {
+rt::Task<std::vector<PodUsage>> FakeRuntime::usage(UsageDetail /*detail*/) {
   co_return used;
 }
 rt::Task<Result<rt::AsyncFd>> FakeRuntime::dial(std::string sandbox_id, int) {

@@ -93,7 +93,7 @@ class MeasuredRuntime : public ContainerRuntime {
   rt::Task<Result<std::unique_ptr<ExecSession>>> attach(std::string id, ExecOptions options) override {
     return counted("attach", runtime_->attach(std::move(id), std::move(options)));
   }
-  rt::Task<std::vector<PodUsage>> usage() override { return runtime_->usage(); }
+  rt::Task<std::vector<PodUsage>> usage(UsageDetail detail) override { return runtime_->usage(detail); }
   rt::Task<Result<rt::AsyncFd>> dial(std::string sandbox_id, int port) override {
     return counted("port_forward", runtime_->dial(std::move(sandbox_id), port));
   }

@@ -76,7 +76,7 @@ class RuncRuntime final : public ContainerRuntime {
                                          std::size_t output_max = kExecOutputMax) override;
   rt::Task<Result<std::unique_ptr<ExecSession>>> exec(std::string id, ExecOptions options) override;
   rt::Task<Result<std::unique_ptr<ExecSession>>> attach(std::string id, ExecOptions options) override;
-  rt::Task<std::vector<PodUsage>> usage() override;
+  rt::Task<std::vector<PodUsage>> usage(UsageDetail detail) override;
   rt::Task<Result<rt::AsyncFd>> dial(std::string sandbox_id, int port) override;
 
  private:

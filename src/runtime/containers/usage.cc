@@ -22,10 +22,17 @@ class Counters {
  public:
   explicit Counters(const std::string& path) : text_(read_file(path).value_or("")) {}
   std::int64_t get(std::string_view name) const {
-    for (const auto line : split(text_, '\n'))
-      if (line.size() > name.size() && line.starts_with(name) && line[name.size()] == ' ')
-        return parse_int(trim(line.substr(name.size()))).value_or(-1);
+    const std::string_view text = text_;
+    for (auto at = text.find(name); at != std::string_view::npos; at = text.find(name, at + 1)) {
+      const std::string_view rest = text.substr(at + name.size());
+      if ((at == 0 || text[at - 1] == '\n') && rest.starts_with(' '))
+        return parse_int(trim(rest.substr(0, rest.find('\n')))).value_or(-1);
+    }
     return -1;
+  }
+  std::int64_t nanoseconds(std::string_view name) const {
+    const auto microseconds = get(name);
+    return microseconds < 0 ? -1 : microseconds * 1000;
   }
 
  private:
@@ -67,14 +74,15 @@ std::vector<DiskTraffic> disk_use(std::string_view v1_bytes, std::string_view v1
 struct UsageWork {
   std::vector<PodUsage> pods;
   Cgroups cgroups;
+  UsageDetail detail;
 
   std::vector<PodUsage> operator()() {
     for (auto& pod : pods) {
-      pod.usage = cgroups.usage(pod.cgroup);
-      if (pod.network_process != 0)
+      pod.usage = cgroups.usage(pod.cgroup, detail);
+      if (pod.network_process != 0 && detail == UsageDetail::kAll)
         pod.interfaces = interfaces_of(
             read_file("/proc/" + std::to_string(pod.network_process) + "/net/dev").value_or(""));
-      for (auto& container : pod.containers) container.usage = cgroups.usage(container.cgroup);
+      for (auto& container : pod.containers) container.usage = cgroups.usage(container.cgroup, detail);
     }
     return std::move(pods);
   }
@@ -91,17 +99,13 @@ std::int64_t read_limit(const std::string& path) {
 void Cgroups::add_processor_use(const std::string& group, Usage& out) const {
   const auto file = [&](const char* name) { return usage_file("cpu", group, name); };
   const Counters cpu(file("cpu.stat"));
-  const auto nanoseconds = [&cpu](const char* name) {
-    const auto microseconds = cpu.get(name);
-    return microseconds < 0 ? -1 : microseconds * 1000;
-  };
   out.periods = cpu.get("nr_periods");
   out.throttled_periods = cpu.get("nr_throttled");
   if (v2_) {
-    out.cpu_ns = nanoseconds("usage_usec");
-    out.user_ns = nanoseconds("user_usec");
-    out.system_ns = nanoseconds("system_usec");
-    out.throttled_ns = nanoseconds("throttled_usec");
+    out.cpu_ns = cpu.nanoseconds("usage_usec");
+    out.user_ns = cpu.nanoseconds("user_usec");
+    out.system_ns = cpu.nanoseconds("system_usec");
+    out.throttled_ns = cpu.nanoseconds("throttled_usec");
     const std::string limit = read_file(file("cpu.max")).value_or("");  // "max 100000"
     const auto space = limit.find(' ');
     out.cpu_quota_us = parse_int(std::string_view(limit).substr(0, space)).value_or(-1);
@@ -124,9 +128,6 @@ void Cgroups::add_memory_use(const std::string& group, Usage& out) const {
   const auto file = [&](const char* name) { return usage_file("memory", group, name); };
   const Counters memory(file("memory.stat"));
   out.memory = read_number(file(v2_ ? "memory.current" : "memory.usage_in_bytes"));
-  out.memory_most = read_number(file(v2_ ? "memory.peak" : "memory.max_usage_in_bytes"));
-  out.memory_limit = read_limit(file(v2_ ? "memory.max" : "memory.limit_in_bytes"));
-  out.oom_kills = Counters(file(v2_ ? "memory.events" : "memory.oom_control")).get("oom_kill");
   out.rss = memory.get(v2_ ? "anon" : "total_rss");
   const auto idle = std::max<std::int64_t>(0, memory.get(v2_ ? "inactive_file" : "total_inactive_file"));
   out.working_set = out.memory < 0 ? -1 : std::max<std::int64_t>(0, out.memory - idle);
@@ -142,10 +143,19 @@ std::string Cgroups::usage_file(const char* controller, const std::string& group
   return tree == nullptr ? std::string() : tree->mount + group + "/" + name;
 }
 
-Usage Cgroups::usage(const std::string& group) const {
+Usage Cgroups::usage(const std::string& group, UsageDetail detail) const {
   Usage out;
-  add_processor_use(group, out);
   add_memory_use(group, out);
+  if (detail == UsageDetail::kCpuAndMemory && !v2_)
+    out.cpu_ns = read_number(usage_file("cpuacct", group, "cpuacct.usage"));
+  else if (detail == UsageDetail::kCpuAndMemory)
+    out.cpu_ns = Counters(usage_file("cpu", group, "cpu.stat")).nanoseconds("usage_usec");
+  if (detail != UsageDetail::kAll) return out;
+  add_processor_use(group, out);
+  const auto memory = [&](const char* name) { return usage_file("memory", group, name); };
+  out.memory_most = read_number(memory(v2_ ? "memory.peak" : "memory.max_usage_in_bytes"));
+  out.memory_limit = read_limit(memory(v2_ ? "memory.max" : "memory.limit_in_bytes"));
+  out.oom_kills = Counters(memory(v2_ ? "memory.events" : "memory.oom_control")).get("oom_kill");
   out.processes = read_number(usage_file("pids", group, "pids.current"));
   out.disks = disk_use(read_file(usage_file("blkio", group, "blkio.throttle.io_service_bytes")).value_or(""),
                        read_file(usage_file("blkio", group, "blkio.throttle.io_serviced")).value_or(""),
@@ -154,8 +164,8 @@ Usage Cgroups::usage(const std::string& group) const {
   return out;
 }
 
-rt::Task<std::vector<PodUsage>> RuncRuntime::usage() {
-  UsageWork work{{}, settings_.cgroups};
+rt::Task<std::vector<PodUsage>> RuncRuntime::usage(UsageDetail detail) {
+  UsageWork work{{}, settings_.cgroups, detail};
   for (const auto& [id, sandbox] : sandboxes_) {
     if (!sandbox->status.ready) continue;
     PodUsage pod;
@@ -179,6 +189,7 @@ rt::Task<std::vector<PodUsage>> RuncRuntime::usage() {
     pod.network_process = sandbox->config.host_network ? 0 : sandbox->supervisor;
     work.pods.push_back(std::move(pod));
   }
+  if (detail == UsageDetail::kNone) co_return std::move(work.pods);
   co_return co_await pool_.run(std::move(work));
 }
 
