@@ -22,6 +22,8 @@ namespace {
 
 constexpr std::size_t kBlock = 64 << 10;
 constexpr auto kLook = std::chrono::seconds(1);  // the end of a container changes no file
+// The lines of a container that logs all the time are sent together.
+constexpr auto kBetweenSends = std::chrono::milliseconds(20);
 
 class OpenFile {
  public:
@@ -52,7 +54,9 @@ std::int64_t size_of(int fd) {
 }
 
 std::string read_at(int fd, std::int64_t offset, std::int64_t end) {
-  std::string out(static_cast<std::size_t>(std::clamp<std::int64_t>(end - offset, 0, kBlock)), '\0');
+  std::string out(
+      static_cast<std::size_t>(std::clamp<std::int64_t>(std::min(end, size_of(fd)) - offset, 0, kBlock)),
+      '\0');
   const auto got = ::pread(fd, out.data(), out.size(), offset);
   out.resize(got > 0 ? static_cast<std::size_t>(got) : 0);
   return out;
@@ -141,6 +145,28 @@ std::int64_t tail_offset(int fd, std::int64_t lines, std::int64_t end) {
   return 0;
 }
 
+std::int64_t since_offset(int fd, rt::WallTime since, std::int64_t end) {
+  constexpr std::int64_t kPage = 4096, kTimeBytes = 40;
+  std::int64_t begin = 0;  // the start of the file, or of a line that is too old
+  while (end - begin > kPage) {
+    const std::int64_t middle = begin + (end - begin) / 2;
+    std::int64_t line = middle;
+    for (auto found = std::string::npos; found == std::string::npos && line < end;) {
+      const std::string block = read_at(fd, line, line + kPage);
+      if (block.empty()) return begin;
+      found = block.find('\n');
+      line += static_cast<std::int64_t>(found == std::string::npos ? block.size() : found + 1);
+    }
+    const std::string head = read_at(fd, line, std::min(end, line + kTimeBytes));
+    const auto when = rt::parse_time(std::string_view(head).substr(0, head.find(' ')));
+    if (when && *when < since)
+      begin = line;
+    else
+      end = middle;
+  }
+  return begin;
+}
+
 rt::Task<Result<void>> stream_log(rt::BlockingPool& pool, rt::Clock& clock, std::string path,
                                   LogOptions options, std::function<bool()> running, LogSink sink) {
   OpenFile file(open_log(path));
@@ -156,11 +182,10 @@ rt::Task<Result<void>> stream_log(rt::BlockingPool& pool, rt::Clock& clock, std:
   }
   const std::int64_t size = size_of(file.get());
   const std::int64_t end = options.follow ? std::numeric_limits<std::int64_t>::max() : size;
-  std::int64_t offset = 0;
-  if (options.tail_lines) {
-    auto work = [fd = file.get(), lines = *options.tail_lines, size] { return tail_offset(fd, lines, size); };
-    offset = co_await pool.run(std::move(work));
-  }
+  auto seek = [fd = file.get(), lines = options.tail_lines, since = options.since, size] {
+    return std::max(lines ? tail_offset(fd, *lines, size) : 0, since ? since_offset(fd, *since, size) : 0);
+  };
+  std::int64_t offset = co_await pool.run(std::move(seek));
   LogFormatter formatter(options);
   std::string rest;
   while (!formatter.full()) {
@@ -192,6 +217,7 @@ rt::Task<Result<void>> stream_log(rt::BlockingPool& pool, rt::Clock& clock, std:
     }
     rest.erase(0, start);
     if (!out.empty()) MK_CO_TRY(co_await sink(std::move(out)));
+    if (options.follow && block.size() < kBlock) co_await clock.sleep_for(kBetweenSends);
   }
   co_return ok();
 }

@@ -41,6 +41,10 @@ class LogFormatter {
 // The offset in the file at which the last `lines` lines before `end` begin. Blocking.
 std::int64_t tail_offset(int fd, std::int64_t lines, std::int64_t end);
 
+// The offset of a line shortly before the first one from `since` on, by a binary search. If the clock was set
+// back, the lines from before that step may be left out. Blocking.
+std::int64_t since_offset(int fd, rt::WallTime since, std::int64_t end);
+
 // Sends the log of one container up to where it ends now. While following, waits for the file to grow, goes
 // over to the next file when the log was rotated or emptied, and ends after the last byte once `running` says
 // no.

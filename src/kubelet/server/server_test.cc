@@ -1,4 +1,5 @@
 #include <catch2/catch.hpp>
+#include <random>
 
 #include <fcntl.h>
 #include <unistd.h>
@@ -100,6 +101,28 @@ TEST_CASE("a log that is not followed ends where it ended when it was asked for"
   const auto write_on = [&] { log.append("2026-01-02T03:04:08Z stdout F four\n"); };
   CHECK(read_log(log.path, "tailLines=1", write_on) == "three\n");
   CHECK(read_log(log.path, "tailLines=1") == "four\n");
+}
+
+TEST_CASE("the search for a log's time skips most older lines, and no newer one") {
+  std::mt19937 random(7);
+  const auto first = *rt::parse_time("2026-01-02T03:04:05Z");
+  std::vector<std::int64_t> starts;  // of the first line of each second
+  std::string text;
+  for (int second = 0; second < 300; ++second) {
+    starts.push_back(static_cast<std::int64_t>(text.size()));
+    for (auto lines = 1 + random() % 5; lines > 0; --lines)
+      text += rt::format_time(first + std::chrono::seconds(second)) + " stdout F " +
+              std::string(random() % 20 == 0 ? 16384 : random() % 200, 'x') + "\n";
+  }
+  LogFile log;
+  log.append(text);
+  const UniqueFd file(::open(log.path.c_str(), O_RDONLY | O_CLOEXEC));
+  for (int second = 0; second < 300; ++second) {
+    const auto offset = since_offset(file.get(), first + std::chrono::seconds(second), std::ssize(text));
+    CHECK(offset <= starts[second]);
+    CHECK(starts[second] - offset < 40000);
+    CHECK((offset == 0 || text[offset - 1] == '\n'));
+  }
 }
 
 TEST_CASE("following a log over growth, rotation, truncation and the end of its container") {
