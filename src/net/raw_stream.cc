@@ -6,6 +6,8 @@
 namespace mk::net {
 namespace {
 
+constexpr std::size_t kTlsRecordBytes = 16 << 10;
+
 class RawStreamImpl : public RawStream, public RemotePeer, public Accounted {
  public:
   RawStreamImpl(std::shared_ptr<Stream> stream, std::string account)
@@ -15,11 +17,19 @@ class RawStreamImpl : public RawStream, public RemotePeer, public Accounted {
   rt::Task<Result<std::string>> read_some(std::size_t count_max) override {
     auto stream = stream_;
     // The buffer comes into being when there is something to read: a quiet tunnel costs none.
-    if (!stream->has_pending()) MK_CO_TRY(co_await stream->wait_readable());
+    if (!stream->has_pending() && !at_end_) MK_CO_TRY(co_await stream->wait_readable());
     std::string data(std::min<std::size_t>(count_max, 64 << 10), '\0');
     auto count = co_await stream->read_some(data.data(), data.size());
     if (!count) co_return std::move(count).error();
-    data.resize(*count);
+    // TLS returns one record at a time. In a bulk transfer, those that have arrived are passed on together.
+    std::size_t size = *count;
+    while (size >= kTlsRecordBytes && size < data.size()) {
+      const std::ptrdiff_t more = stream->try_read(data.data() + size, data.size() - size);
+      at_end_ = more == 0;
+      if (more <= 0) break;
+      size += static_cast<std::size_t>(more);
+    }
+    data.resize(size);
     co_return data;
   }
 
@@ -41,6 +51,7 @@ class RawStreamImpl : public RawStream, public RemotePeer, public Accounted {
  private:
   std::shared_ptr<Stream> stream_;
   const std::string account_;
+  bool at_end_ = false;  // the end or an error has been read, and the socket may not become readable again
 };
 
 // When `to` has gone, its last words may still be on their way to `from`, who may not take them before it has

@@ -25,6 +25,8 @@ constexpr const char* kTunnelled = "SPDY/3.1+portforward.k8s.io";
 constexpr const char* kChannels = "v4.channel.k8s.io";
 constexpr std::size_t kUnpairedMax = 100;
 constexpr std::size_t kForwardedPortBytes = 128 << 10;
+// With the headers of SPDY and WebSocket, a piece fits into two TLS records.
+constexpr std::size_t kForwardedPieceBytes = (32 << 10) - 32;
 
 struct Pair {
   StreamPtr data, error;
@@ -44,7 +46,7 @@ rt::Task<> to_pod(StreamPtr from, std::shared_ptr<rt::AsyncFd> to) {
 
 rt::Task<> to_client(std::shared_ptr<rt::AsyncFd> from, StreamPtr to) {
   for (;;) {
-    auto data = co_await from->read_some(32 << 10);
+    auto data = co_await from->read_some(kForwardedPieceBytes);
     if (!data.ok() || data->empty()) co_return;
     if (!(co_await to->write(std::move(*data))).ok()) co_return;
   }
