@@ -32,7 +32,7 @@ class Planner {
  private:
   // What was made before the pod's latest beginning counts for nothing but its logs and its number.
   const ContainerStatus* current(std::string_view name) const {
-    const auto* status = latest(*in_.snapshot, name, in_.snapshot->sandbox.id);
+    const auto* status = containers_.latest(name, in_.snapshot->sandbox.id);
     return status == nullptr || is_old(*status) ? nullptr : status;
   }
 
@@ -43,16 +43,16 @@ class Planner {
   bool plan_new_beginning() {
     const ContainerStatus* cause = nullptr;
     for (const auto& container : all_containers(pod_)) {
-      for (const auto& each : in_.snapshot->containers)
-        if (each.name == container.name() && each.sandbox_id == in_.snapshot->sandbox.id && ended(each) &&
-            api::restarts_all_after(container.spec, each.exit_code) &&
-            (cause == nullptr || each.finished_at > cause->finished_at))
-          cause = &each;
+      for (const auto* each : containers_.named(container.name()))
+        if (each->sandbox_id == in_.snapshot->sandbox.id && ended(*each) &&
+            api::restarts_all_after(container.spec, each->exit_code) &&
+            (cause == nullptr || each->finished_at > cause->finished_at))
+          cause = each;
     }
     if (cause == nullptr) return true;
     beginning_ = cause->finished_at;
     for (const auto& container : all_containers(pod_)) {
-      const auto* status = latest(*in_.snapshot, container.name(), in_.snapshot->sandbox.id);
+      const auto* status = containers_.latest(container.name(), in_.snapshot->sandbox.id);
       if (container.kind != ContainerKind::kEphemeral && status != nullptr && !ended(*status) &&
           is_old(*status))
         out_.kills.push_back({status->id, status->name, "All containers of the pod start again"});
@@ -83,7 +83,7 @@ class Planner {
   // The exit code of the container's newest run, counting a run that is lost with its sandbox as killed.
   // After a reboot only the pod's status tells of it. nullopt: the container has not run.
   std::optional<int> last_exit(std::string_view name) const {
-    if (const auto* status = in_.snapshot == nullptr ? nullptr : latest(*in_.snapshot, name)) {
+    if (const auto* status = containers_.latest(name)) {
       if (status->state == ContainerState::kCreated || in_.must_restart.count(status->id) != 0)
         return std::nullopt;
       return ended(*status) ? status->exit_code : kKilled;
@@ -113,7 +113,7 @@ class Planner {
   bool init_failed_for_good() const {
     for (const auto& container : init_containers(pod_)) {
       if (container.kind != ContainerKind::kInit) continue;
-      const auto* status = latest(*in_.snapshot, container.name(), in_.snapshot->sandbox.id);
+      const auto* status = containers_.latest(container.name(), in_.snapshot->sandbox.id);
       if (status != nullptr && ended(*status) && status->exit_code != 0 &&
           !restarts_after(pod_, container, status->exit_code))
         return true;
@@ -214,6 +214,7 @@ class Planner {
 
   const corev1::Pod pod_;
   const ActionInputs& in_;
+  const ContainersByName containers_{in_.snapshot};
   std::optional<rt::WallTime> beginning_;
   PodActions out_;
 };

@@ -102,8 +102,9 @@ std::vector<std::pair<ContainerStatus, std::string>> PodWorker::unresized() cons
     const auto limits = resources.view().limits();
     return !limits.contains("cpu") || !limits.contains("memory");
   };
+  const ContainersByName statuses(&*snapshot_);
   for (const auto& [name, target] : granted_) {
-    const auto* status = latest(*snapshot_, name, snapshot_->sandbox.id);
+    const auto* status = statuses.latest(name, snapshot_->sandbox.id);
     if (status == nullptr || status->state != ContainerState::kRunning) continue;
     if (!same_amounts(actual_resources(*status), target) || (whole && follows(target)))
       out.emplace_back(*status, name);
@@ -151,7 +152,7 @@ rt::Task<std::string> PodWorker::check_memory_decrease(Allocation before) {
   const auto pod_limit = pod_resources(wanted).memory_limit;
   if (!restarts && lowers(pod_resources(current).memory_limit, pod_limit)) lowered[kWholePod] = pod_limit;
   if (lowered.empty()) co_return "";
-  for (const PodUsage& pod : co_await context_.runtime.containers->usage()) {
+  for (const PodUsage& pod : co_await context_.runtime.containers->usage(UsageDetail::kCpuAndMemory)) {
     if (pod.uid != volumes_.paths().uid) continue;
     for (const auto& [name, limit] : lowered) {
       std::int64_t used = name == kWholePod ? pod.usage.working_set : 0;

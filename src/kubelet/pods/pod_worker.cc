@@ -44,6 +44,7 @@ void PodWorker::update(api::Object pod) {
 
 // A new image or new resources may be the repair, so the container does not wait for earlier failures.
 void PodWorker::reset_backoffs(corev1::Pod before) {
+  if (before.spec().as_value() == spec().spec().as_value()) return;
   for (const auto& container : all_containers(spec())) {
     const auto old = find_container_spec(before, container.name());
     if (!old || (old.image() == container.spec.image() &&
@@ -215,8 +216,9 @@ void PodWorker::complete(PodSnapshot& snapshot) {
     ContainerRun& run = run_of(status);
     // A container is neither probed nor reported as running before its postStart hook has ended.
     if (run.in_post_start) status.state = ContainerState::kCreated;
+    if (status.annotations.contains(kImageNameAnnotation)) continue;
     const auto container = find_container_spec(spec(), status.name);
-    if (!container || status.annotations.contains(kImageNameAnnotation)) continue;
+    if (!container) continue;
     if (!run.adopted_image) run.adopted_image = container.image();
     status.annotations[kImageNameAnnotation] = *run.adopted_image;
   }
@@ -236,8 +238,9 @@ rt::Task<> PodWorker::refresh() {
   snapshot_ = std::move(found);
   if (!snapshot_) co_return;
   if (!snapshot_->sandbox.ips.empty()) last_ips_ = snapshot_->sandbox.ips;
+  const ContainersByName statuses(&*snapshot_);
   for (const auto& container : all_containers(spec())) {
-    const auto* status = latest(*snapshot_, container.name());
+    const auto* status = statuses.latest(container.name());
     if (status == nullptr || images_.count(status->image_id) != 0) continue;
     const auto image = context_.runtime.images->find(std::string(container.spec.image()));
     if (image && image->id == status->image_id)
@@ -259,9 +262,11 @@ rt::Task<> PodWorker::link_logs(LogLinks wanted) {
 
 rt::Task<> PodWorker::read_termination_messages(const PodSnapshot& snapshot) {
   std::vector<TerminationSource> wanted;
+  const ContainersByName statuses(&snapshot);
   for (const auto& container : all_containers(spec())) {
-    for (const auto& status : snapshot.containers) {
-      if (status.name != container.name() || !ended(status) || run_of(status).termination_message) continue;
+    for (const auto* each : statuses.named(container.name())) {
+      const ContainerStatus& status = *each;
+      if (!ended(status) || run_of(status).termination_message) continue;
       const bool from_log = container.spec.termination_message_policy() ==
                                 corev1::TerminationMessagePolicy::kFallbackToLogsOnError &&
                             status.exit_code != 0;

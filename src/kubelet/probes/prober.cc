@@ -28,8 +28,9 @@ void Prober::update(const api::Object& pod, const PodSnapshot& snapshot, bool te
   std::string ip = snapshot.sandbox.ips.empty() ? "" : snapshot.sandbox.ips.front();
   const auto& node = context_.options.node_ips;
   if (ip.empty()) ip = host_network(pod) && !node.empty() ? node.front() : "127.0.0.1";
+  const ContainersByName statuses(&snapshot);
   for (const auto& container : all_containers(pod)) {
-    const auto* status = latest(snapshot, container.name());
+    const auto* status = statuses.latest(container.name());
     if (status == nullptr || status->state != ContainerState::kRunning) continue;
     running.insert(status->id);
     if (known_.insert(status->id).second) begin(pod, container.spec, *status, ip);
@@ -88,7 +89,7 @@ rt::Task<> Prober::run(Probe probe, bool adopted) {
   auto regular = start + period * std::max<std::int64_t>(1, (delay + period - rt::Duration(1)) / period);
   // Extra probes, whose failures do not count, find a program as soon as it listens.
   const bool is_eager = !adopted && probe.type != ProbeType::kLiveness;
-  rt::Duration extra_pause = is_eager ? kFirstExtraPause : period;
+  rt::Duration extra_pause = is_eager ? kFirstExtraPause : period, paused{};
   co_await context_.clock.sleep_until(is_eager ? start + delay : regular);
   std::int64_t failures = 0, successes = 0;
   while (known_.count(probe.container_id) != 0) {
@@ -122,7 +123,9 @@ rt::Task<> Prober::run(Probe probe, bool adopted) {
     }
     co_await context_.clock.sleep_until(
         extra_pause < period ? std::min(regular, context_.clock.mono() + extra_pause) : regular);
-    extra_pause = std::min(period, 2 * extra_pause);
+    // A program is found at most half of its starting time late.
+    if (extra_pause < period) paused += extra_pause;
+    extra_pause = std::max(extra_pause, paused / 2);
   }
 }
 

@@ -2,8 +2,6 @@
 
 #include "status/container_status.h"
 
-#include "view/snapshot.h"
-
 namespace mk::kubelet {
 
 namespace {
@@ -68,11 +66,11 @@ void set_remembered_end(StateEditor state, corev1::ContainerStatus old) {
   }
 }
 
-const ContainerStatus* before(const PodSnapshot& snapshot, const ContainerStatus& current) {
+const ContainerStatus* before(const ContainersByName& statuses, const ContainerStatus& current) {
   const ContainerStatus* out = nullptr;
-  for (const auto& status : snapshot.containers) {
-    if (status.name != current.name || status.attempt >= current.attempt || !ended(status)) continue;
-    if (out == nullptr || status.attempt > out->attempt) out = &status;
+  for (const auto* status : statuses.named(current.name)) {
+    if (status->attempt >= current.attempt || !ended(*status)) continue;
+    if (out == nullptr || status->attempt > out->attempt) out = status;
   }
   return out;
 }
@@ -115,10 +113,9 @@ void set_absent(StatusEditor out, corev1::Pod pod, const ContainerRef& container
     set_waiting(out.state(), waiting != in.waiting.end() ? waiting->second : default_waiting(pod, in));
 }
 
-void set_states(StatusEditor out, const ContainerStatus& status, corev1::ContainerStatus old,
-                const StatusInputs& in) {
+void set_states(StatusEditor out, const ContainerStatus& status, const ContainerStatus* previous,
+                corev1::ContainerStatus old, const StatusInputs& in) {
   const auto waiting = in.waiting.find(status.name);
-  const ContainerStatus* previous = before(*in.snapshot, status);
   if (status.state == ContainerState::kRunning) {
     out.state().running().started_at().set(rt::format_time(status.started_at));
   } else if (waiting != in.waiting.end()) {
@@ -138,8 +135,8 @@ void set_states(StatusEditor out, const ContainerStatus& status, corev1::Contain
 }
 
 void set_present(StatusEditor out, const ContainerRef& container, const ContainerStatus& status,
-                 corev1::ContainerStatus old, const StatusInputs& in) {
-  set_states(out, status, old, in);
+                 const ContainerStatus* previous, corev1::ContainerStatus old, const StatusInputs& in) {
+  set_states(out, status, previous, old, in);
   out.container_id().set(std::string(kIdScheme) + status.id);
   out.restart_count().set(status.attempt);
   const auto fits_api = [](std::int64_t id) { return id <= INT32_MAX; };
@@ -179,13 +176,13 @@ void set_mounts(StatusEditor out, corev1::Container container) {
 }  // namespace
 
 void set_container_status(StatusEditor out, corev1::Pod pod, const ContainerRef& container,
+                          corev1::ContainerStatus old, const ContainersByName& statuses,
                           const StatusInputs& in) {
   const std::string name(container.name());
-  const auto old = reported_status(pod.status(), name);
   out.name().set(name);
   out.image().set(container.spec.image());
-  if (const auto* status = in.snapshot == nullptr ? nullptr : latest(*in.snapshot, name))
-    set_present(out, container, *status, old, in);
+  if (const auto* status = statuses.latest(name))
+    set_present(out, container, *status, before(statuses, *status), old, in);
   else
     set_absent(out, pod, container, old, in);
   out.last_state().create();

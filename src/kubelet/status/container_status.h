@@ -1,12 +1,14 @@
 #pragma once
 
 #include "status/pod_status.h"
+#include "view/snapshot.h"
 
 namespace mk::kubelet {
 
 // Fills one element of (init|ephemeral)containerStatuses. `pod` and `inputs` must outlive the draft.
 void set_container_status(api::Editor<corev1::ContainerStatus> out, corev1::Pod pod,
-                          const ContainerRef& container, const StatusInputs& inputs);
+                          const ContainerRef& container, corev1::ContainerStatus old,
+                          const ContainersByName& statuses, const StatusInputs& inputs);
 
 // What a container, or the pod as a whole (`name` is ""), was granted and what is in force.
 template <class Status>

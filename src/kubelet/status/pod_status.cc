@@ -221,11 +221,13 @@ Owned<corev1::PodStatus> with_container_statuses(corev1::Pod pod, const StatusIn
   const auto init = out.init_container_statuses(), regular = out.container_statuses(),
              ephemeral = out.ephemeral_container_statuses();
   for (const auto list : {init, regular, ephemeral}) list.erase();
+  const ContainersByName statuses(in.snapshot);
+  auto reported = reported_statuses(pod.status());
   for (const auto& container : all_containers(pod)) {
     const auto list = container.kind == ContainerKind::kRegular     ? regular
                       : container.kind == ContainerKind::kEphemeral ? ephemeral
                                                                     : init;
-    set_container_status(list.append(), pod, container, in);
+    set_container_status(list.append(), pod, container, reported[container.name()], statuses, in);
   }
   return out;
 }

@@ -14,7 +14,16 @@ namespace mk::kubelet {
 
 namespace {
 constexpr Log kLog("kubelet");
+
+// Each write has the status of all containers. Without a pause that grows with their number, the cost of a
+// series of short init containers would grow with its square.
+rt::Duration pause_after_write(corev1::Pod pod) {
+  constexpr std::size_t kUsualContainersMax = 20;
+  const std::size_t count = all_containers(pod).size();
+  return std::chrono::milliseconds(count > kUsualContainersMax ? 2 * count : 0);
 }
+
+}  // namespace
 
 StatusWriter::StatusWriter(Context& context, api::Object pod, Make make)
     : context_(context),
@@ -105,6 +114,7 @@ rt::Task<> StatusWriter::run() {
     busy_ = false;
     if (result.ok()) {
       backoff.reset();
+      not_before_ = std::max(not_before_, context_.clock.mono() + pause_after_write(pod_));
       if (work.is_failing()) work.end("pod " + pod_key(pod_));
     } else if (result.error().is(Reason::kNotFound) || result.error().is(Reason::kConflict)) {
       // Deleted, or replaced by another pod of the same name: the watch will say so.

@@ -49,6 +49,14 @@ corev1::ContainerStatus reported_status(corev1::PodStatus status, std::string_vi
   return {};
 }
 
+std::map<std::string_view, corev1::ContainerStatus> reported_statuses(corev1::PodStatus status) {
+  std::map<std::string_view, corev1::ContainerStatus> out;
+  for (const auto list :
+       {status.init_container_statuses(), status.container_statuses(), status.ephemeral_container_statuses()})
+    for (const auto each : list) out.emplace(each.name(), each);
+  return out;
+}
+
 bool restarts_after(corev1::Pod pod, const ContainerRef& container, int exit_code) {
   if (container.kind == ContainerKind::kEphemeral) return false;
   if (container.kind == ContainerKind::kSidecar) return true;

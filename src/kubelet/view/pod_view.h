@@ -1,5 +1,6 @@
 #pragma once
 
+#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -37,6 +38,7 @@ corev1::Container find_container_spec(corev1::Pod pod, std::string_view name);  
 bool is_sidecar(corev1::Pod pod, std::string_view name);
 // The entry of that container in one of the three lists of the pod's status; absent: there is none.
 corev1::ContainerStatus reported_status(corev1::PodStatus status, std::string_view name);
+std::map<std::string_view, corev1::ContainerStatus> reported_statuses(corev1::PodStatus status);  // by name
 
 // Does `container` start again after it ended with `exit_code`?
 bool restarts_after(corev1::Pod pod, const ContainerRef& container, int exit_code);
