@@ -1,13 +1,12 @@
 #!/usr/bin/env python3
 """Measures a mirrored volume on two virtual machines with Debian's DRBD. As root, after packaging/build.sh:
 
-  bench/mirrored.py [--release FOLDER] [--runs 3]
+  bench/mirrored.py [--release FOLDER] [--runs 3] [--json FILE]
 """
 
 import argparse
 import importlib
 import json
-import statistics
 import subprocess
 import sys
 import time
@@ -22,6 +21,7 @@ lab: Any = importlib.import_module("lab")
 site: Any = importlib.import_module("pair")
 database: Any = importlib.import_module("rows")
 Database: Any = importlib.import_module("database").Database
+Report: Any = importlib.import_module("report").Report
 
 RESOURCE = "resource hand {{ net {{ protocol C; }} device minor 1; disk /dev/vdc; meta-disk internal; {hosts} }}".format(
     hosts=" ".join(f"on {node} {{ address {site.ADDRESSES[node]}:7789; }}" for node in site.NODES))
@@ -50,7 +50,7 @@ def anonymous_mib(pair: Any) -> list[float]:
     return [int(pair.run(node, command)) / 1024 for node in site.NODES]
 
 
-def measure_idle(pair: Any, served: Any) -> None:
+def measure_idle(pair: Any, served: Any, report: Any) -> None:
     for node in site.NODES:  # The first pod of a node takes memory of its own.
         start_plain(pair, node).stopped.set()
     before = anonymous_mib(pair)
@@ -59,23 +59,24 @@ def measure_idle(pair: Any, served: Any) -> None:
     site.wait_until("the first comparison", lambda: "Equal" in json.dumps(pair.record(database.CLAIM)))
     sequence = pair.record(database.CLAIM)["sequence"]
     added = [after - earlier for after, earlier in zip(anonymous_mib(pair), before, strict=True)]
-    print(f"the first volume and its pod add {added[0]:.1f} and {added[1]:.1f} MiB of anonymous memory to the two servers")
-    print(f"writes of its record in 30 s: {pair.record(database.CLAIM)['sequence'] - sequence}")
+    report.add("anonymous memory of the first volume and its pod", "MiB", max(added))
+    report.add("writes of its record in 30 s", "", pair.record(database.CLAIM)["sequence"] - sequence)
 
 
-def measure_failover(pair: Any, served: Any) -> None:
+def measure_failover(pair: Any, served: Any, report: Any) -> None:
     lost = served.wait_healthy()
     plain = start_plain(pair, lost)
     pair.cut_power(lost)
     began = time.monotonic()
     site.wait_until("both databases", lambda: plain.served_since(began) and served.rows.served_since(began))
     mirrored, without = (min(sent for _, sent, _ in rows.acknowledged if sent > began) - began for rows in (served.rows, plain))
-    print(f"after a power cut of {lost}: {mirrored:.0f} s with the volume, {without:.0f} s without one", flush=True)
+    report.add("outage with the volume", "s", mirrored)
+    report.add("outage without a volume", "s", without)
     plain.stopped.set()
     pair.boot(lost)
 
 
-def measure_writes(pair: Any, served: Any, runs: int) -> None:
+def measure_writes(pair: Any, served: Any, report: Any, runs: int) -> None:
     node = served.wait_healthy()
     served.rows.stopped.set()
     for each in site.NODES:
@@ -84,15 +85,16 @@ def measure_writes(pair: Any, served: Any, runs: int) -> None:
     site.wait_until("the connection", lambda: pair.run(node, "drbdsetup cstate 1 | grep Connected"))
     pair.run(node, "set -e; drbdsetup new-current-uuid --clear-bitmap 1; drbdsetup primary 1; "
                    "mkfs.ext4 -q -b 4096 -E lazy_itable_init=0 /dev/drbd1; mount /dev/drbd1 /mnt")
-    rates = [[json.loads(pair.run(node, FIO.format(folder)))["jobs"][0]["write"]["iops"]
-              for folder in ("$(echo /run/mk-mirror/pvc-*/data)", "/mnt")] for _ in range(runs)]
-    own, by_hand = (statistics.median(float(run[column]) for run in rates) for column in (0, 1))
-    print(f"synced writes of 4 KiB: {own:.0f} a second, {by_hand:.0f} on DRBD over a whole disk, ratio {own / by_hand:.2f}")
+    for _ in range(runs):
+        for name, folder in (("the volume", "$(echo /run/mk-mirror/pvc-*/data)"), ("DRBD over a whole disk", "/mnt")):
+            result = json.loads(pair.run(node, FIO.format(folder)))
+            report.add(f"synced writes on {name}", "a second", result["jobs"][0]["write"]["iops"])
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--runs", type=int, default=3)
+    parser.add_argument("--json", metavar="FILE", help="also write every value there")
     arguments = lab.read_arguments(parser)
     lab.enter_namespaces(site.SYSTEM)
     pair = site.Pair(arguments.release, "bench")
@@ -103,11 +105,15 @@ def main() -> None:
         machine.devices += ["-drive", f"file={disk},format=raw,if=virtio"]
     pair.install()
     served = Database(pair, database.Rows())
-    measure_idle(pair, served)
+    report = Report(str(arguments.release), pair.run(site.NODES[0], "mk version").strip())
+    measure_idle(pair, served, report)
     for _ in range(arguments.runs):
-        measure_failover(pair, served)
-    measure_writes(pair, served, arguments.runs)
+        measure_failover(pair, served, report)
+    measure_writes(pair, served, report, arguments.runs)
     pair.switch_off()
+    report.print_table()
+    if arguments.json:
+        report.write_json(arguments.json)
 
 
 if __name__ == "__main__":

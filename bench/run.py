@@ -24,10 +24,10 @@ sys.dont_write_bytecode = True
 sys.path.append(os.path.join(ROOT, "test", "system"))  # the laboratory: hosts in namespaces, clusters, a client
 
 # Each is measure_NAME.py with run(bench).
-MEASUREMENTS = ("size", "start", "memory", "writes", "api", "watch", "many", "pods", "kubelet", "node", "store", "servers",
+MEASUREMENTS = ("size", "start", "memory", "writes", "api", "watch", "many", "pods", "lived_in", "node", "store", "servers",
                 "witness", "restarts", "snapshots", "gateway", "services", "dns", "idle", "failover", "throwaway", "growth",
                 "backup", "churn")
-ON_REQUEST = ("kubelet", "idle", "failover", "growth", "backup", "churn")  # the first needs containerd, and the others take long
+ON_REQUEST = ("lived_in", "idle", "failover", "growth", "backup", "churn")  # the first needs containerd, and the others take long
 
 
 def parse():

@@ -31,9 +31,14 @@ class SmallMachine:
         return ["sh", "-ec", moves + 'exec "$@"', "-", *map(str, words)]
 
     def processor_seconds(self) -> float:
-        if UNIFIED:
-            return read_counter(self._usage / "cpu.stat", "usage_usec") / 1e6
-        return int((self._usage / "cpuacct.usage").read_text()) / 1e9
+        return read_processor_seconds(self._usage)
+
+    def service_seconds(self) -> float:
+        """The processor time of the programs, without that of the pods."""
+        return read_processor_seconds(self._usage / "services")
+
+    def service_pids(self) -> list[int]:
+        return [int(each) for each in (self._usage / "services/cgroup.procs").read_text().split()]
 
     def anonymous_bytes(self) -> int:
         return read_counter(self._memory / "memory.stat", "anon" if UNIFIED else "total_rss")
@@ -62,3 +67,9 @@ class PeakMemory(threading.Thread):
 
 def read_counter(file: pathlib.Path, name: str) -> int:
     return int(dict(line.split() for line in file.read_text().splitlines())[name])
+
+
+def read_processor_seconds(cgroup: pathlib.Path) -> float:
+    if UNIFIED:
+        return read_counter(cgroup / "cpu.stat", "usage_usec") / 1e6
+    return int((cgroup / "cpuacct.usage").read_text()) / 1e9
