@@ -340,6 +340,11 @@ const PodWorker* PodManager::find(const std::string& ns, const std::string& name
   return out;
 }
 
+const PodWorker* PodManager::find_by_uid(const std::string& uid) const {
+  const auto found = workers_.find(uid);
+  return found == workers_.end() ? nullptr : found->second.get();
+}
+
 std::vector<PodWorker*> PodManager::all_workers() const {
   std::vector<PodWorker*> out;
   for (const auto& [uid, worker] : workers_) out.push_back(worker.get());

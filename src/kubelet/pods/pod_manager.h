@@ -32,6 +32,7 @@ class PodManager {
   std::function<void()> static_changed;  // a mirror changed, or a static pod has ended
   // The worker of "ns/name", nullptr when there is none.
   const PodWorker* find(const std::string& ns, const std::string& name) const;
+  const PodWorker* find_by_uid(const std::string& uid) const;
   std::vector<const PodWorker*> workers() const;
   std::vector<PodWorker*> all_workers() const;
   PodWorker* by_uid(const std::string& uid) const;

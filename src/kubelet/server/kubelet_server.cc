@@ -247,11 +247,10 @@ Result<ContainerStatus> KubeletServer::logged_container(const Parts& parts, bool
 }
 
 bool KubeletServer::is_running(const std::string& pod_uid, const std::string& id) const {
-  for (const PodWorker* worker : pods_.workers()) {
-    if (worker->pod().uid() != pod_uid || !worker->snapshot()) continue;
-    for (const auto& status : worker->snapshot()->containers)
-      if (status.id == id) return !ended(status);
-  }
+  const PodWorker* worker = pods_.find_by_uid(pod_uid);
+  if (worker == nullptr || !worker->snapshot()) return false;
+  for (const auto& status : worker->snapshot()->containers)
+    if (status.id == id) return !ended(status);
   return false;
 }
 
