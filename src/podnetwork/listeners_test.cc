@@ -35,7 +35,10 @@ struct Bound {
 }  // namespace
 
 TEST_CASE("A port is reachable unless its listener is on the loopback interface", "[root]") {
-  if (::geteuid() != 0) return WARN("skipped: entering a network namespace needs root");
+  if (::geteuid() != 0) {
+    WARN("SKIPPED: entering a network namespace needs root");
+    return;
+  }
   const Bound any4("0.0.0.0"), any6("::"), loopback4("127.0.0.2"), mapped("::ffff:127.0.0.1"),
       silent("0.0.0.0", false);
   const auto ports = mk::podnetwork::listening_ports(::getpid());
