@@ -170,11 +170,13 @@ TEST_CASE("layer stream: an implied directory waits for the layer below", "[root
 TEST_CASE("layer stream: simultaneous pulls download each layer once", "[root]") {
   if (skip_without_root()) return;
   std::vector<std::vector<TarEntry>> layers;
+  layers.reserve(5);
   for (int i = 0; i < 5; ++i) layers.push_back({{"implied/" + std::to_string(i), AE_IFREG, noise(i)}});
   const auto image = make_image(layers, "{}");
   TestRegistry registry(serve(image));
   const Puller puller;
   std::vector<std::future<bool>> pulls;
+  pulls.reserve(4);
   for (int i = 0; i < 4; ++i)
     pulls.push_back(std::async(std::launch::async, [&] { return puller.pull(registry).ok(); }));
   for (auto& pull : pulls) CHECK(pull.get());

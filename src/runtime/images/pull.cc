@@ -46,6 +46,7 @@ Result<StoredImage> fetch_image(ImageJob& job, RegistryClient& client, const Ref
     return Error(Reason::kInvalid, "the image's manifest and config disagree about the number of layers");
   const auto chain = chain_ids(config.diff_ids);
   std::vector<LeasedLayer> leased;
+  leased.reserve(chain.size());
   for (std::size_t i = 0; i < chain.size(); ++i)
     leased.push_back({LayerStore::short_name(chain[i]), manifest.layers[i].digest});
   MK_TRY(job.lease.claim(leased));
@@ -161,6 +162,7 @@ Result<StoredImage> install_image(ImageJob& job, const ImageConfig& config, cons
   const auto chain = chain_ids(config.diff_ids);
   ImageParts& parts = *job.parts;
   std::vector<LeasedLayer> leased;
+  leased.reserve(chain.size());
   for (const auto& id : chain) leased.push_back({LayerStore::short_name(id), ""});
   MK_TRY(job.lease.claim(leased));
   auto* const bytes_read = job.counter.is_unpacking ? &job.counter.received : nullptr;
