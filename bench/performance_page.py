@@ -39,8 +39,8 @@ def measure(folder: Path, binary: Path) -> Results:
         result, unfinished = folder / f"{name}.json", folder / "unfinished.json"
         if not result.exists():
             print(f"==> bench/{command}", flush=True)
-            if subprocess.run([sys.executable, HERE / program, *words, "--binary", binary, "--json", unfinished],
-                              check=False).returncode:
+            words += ["--release", str(binary.parent)] if program == "mirrored.py" else ["--binary", str(binary)]
+            if subprocess.run([sys.executable, HERE / program, *words, "--json", unfinished], check=False).returncode:
                 raise SystemExit(f"the step '{name}' failed; the same command continues with it")
             unfinished.rename(result)
         results[name] = json.loads(result.read_text(encoding="utf-8"))
@@ -50,7 +50,7 @@ def measure(folder: Path, binary: Path) -> Results:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("folder", type=Path, metavar="FOLDER")
-    parser.add_argument("--binary", type=Path, required=True, help="a static release, from packaging/build.sh")
+    parser.add_argument("--binary", type=Path, required=True, help="a static release, in the folder of packaging/build.sh")
     arguments = parser.parse_args()
     if not arguments.binary.is_file():
         parser.error(f"{arguments.binary} is not a file")

@@ -5,15 +5,36 @@ from typing import Any
 
 from cost_plot import cluster_plot
 
-PODS, SHAPES, SIZES = 1200, (2, 12, 30), (300, 30000, 150000)
+PODS, SIZES = 1200, (300, 12000)
 STEPS = {
+    "node": "run.py --runs 3 --only lived_in --only pull",
+    "mirrored": "mirrored.py --runs 2",
     "machine": "run.py --runs 3 --only size --only start --only memory --only pods --only throwaway",
-    **{f"replicas-{replicas}": f"versus.py cluster {PODS} --replicas {replicas} --runs 3" for replicas in SHAPES},
-    "writes": f"versus.py writes --mk-alone {PODS} --replicas 12 --runs 3",
+    "cluster": f"versus.py cluster {PODS} --replicas 12 --runs 3",
+    "sizes": "versus.py cluster {} --mk-alone {} --replicas 12".format(*SIZES),
     "requests": "versus.py requests 500 --runs 3",
-    "replicated": "versus.py replicated 16 --runs 3",
-    "sizes": "versus.py cluster {} --mk-alone {} {}".format(*SIZES),
 }
+# The row's label, and the figure and the node of measure_lived_in.py.
+NODE_ROWS = (
+    ("processor time at rest, with the bundled crun", "at rest, processor", "mk"),
+    ("the same with runc", "at rest, processor", "mk with runc"),
+    ("memory at rest (PSS)", "at rest, PSS", "mk"),
+    ("written at rest", "at rest, written", "mk"),
+    ("flushes at rest", "at rest, flushes", "mk"),
+    ("written by the 40 pods alone", "the pods alone, written", "mk"),
+    ("the same with runc and another data directory", "the pods alone, written", "mk with runc"),
+    ("written by one short Job", "a short Job, written", "mk"),
+    ("its flushes", "a short Job, flushes", "mk"),
+    ("from a program's listening until its pod is Ready", "from listening to Ready", "mk"),
+    ("a rolling update of 10 such pods", "a rolling update of 10 pods", "mk"),
+    ("processor time of a followed log line", "a followed log line", "mk"),
+    ("of `logs --since` in 8 MB", "logs --since in 8 MB", "mk"),
+    ("of `port-forward`", "port-forward", "mk"),
+    ("of a scrape of `/metrics/resource`", "a scrape of /metrics/resource", "mk"),
+    ("of a packet between pods", "a packet between pods", "mk"),
+    ("of a packet through a Service", "a packet through a Service", "mk"),
+)
+IMAGE_SIZE = "pull, image's size"
 CLUSTER_ROWS = {
     "processor time per pod until Ready, ms": "until Ready: CPU per pod, ms",
     "in a rolling update": "rolling update: CPU per pod, ms",
@@ -28,21 +49,17 @@ WORK_ROWS = (
     ("processor time of a GET, µs", "requests", 500, "GET: CPU, us"),
     ("of a LIST of 500 objects", "requests", 500, "LIST: CPU, us"),
     ("of a durable CREATE", "requests", 500, "durable CREATE: CPU, us"),
-    ("of the same on three servers, all of them together", "replicated", 16, "durable CREATE: CPU, us"),
 )
-WRITE_ROWS = {
-    "Pods: creation, binding, status, and the two steps of a deletion": ("Pod ",),
-    "Events": ("Event ",),
-    "ReplicaSets and Deployments": ("ReplicaSet ", "Deployment "),
-    "Endpoints and EndpointSlices": ("Endpoints ", "EndpointSlice "),
-    "all, with Services, IPAddresses and Leases": ("all writes",),
-}
 THROWAWAY_ROWS = {"the first created object": "throwaway: start to the first object",
                   "the end, with all files removed": "throwaway: start to the end"}
 
 
 def number(value: float) -> str:
     return f"{value:,.0f}" if value >= 100 else f"{value:.1f}" if value >= 10 else f"{value:.2f}"
+
+
+def factor(value: float) -> str:
+    return f"{value:.0f}" if value >= 10 else f"{value:.1f}"
 
 
 def table(head: Iterable[str], rows: Iterable[Iterable[str]]) -> str:
@@ -52,17 +69,21 @@ def table(head: Iterable[str], rows: Iterable[Iterable[str]]) -> str:
 
 
 class Results:
-    """The JSON files of run.py and versus.py, by step."""
+    """The JSON files of run.py, versus.py and mirrored.py, by step."""
 
     def __init__(self, steps: dict[str, Any]) -> None:
         self._steps = steps
         self.machine: dict[str, Any] = steps["machine"]
+        self._rows = {row["name"]: row for step in steps.values() for row in step.get("rows", [])}
+
+    def runs(self, name: str) -> int:
+        return len(self._rows.get(name, {}).get("values", []))
 
     def median(self, name: str) -> float:
-        return float({row["name"]: row["median"] for row in self.machine["rows"]}[name])
+        return float(self._rows[name]["median"])
 
     def shown(self, name: str) -> str:
-        return number(self.median(name)) + " " + next(str(row["unit"]) for row in self.machine["rows"] if row["name"] == name)
+        return f"{number(self.median(name))} {self._rows[name]['unit']}".replace(" us", " µs").replace(" %", "%").strip()
 
     def figures(self, step: str, size: int) -> dict[str, dict[str, float]]:
         """By figure and by control plane."""
@@ -114,34 +135,66 @@ def work_table(results: Results) -> str:
                  ((label, number(sides["mk"]), number(sides["Kubernetes"]), ratio(sides)) for label, sides in rows))
 
 
-def writes_table(results: Results) -> str:
-    def total(phase: str, kinds: tuple[str, ...]) -> str:
-        prefixes = tuple(f"{phase}: {kind}" for kind in kinds)
-        return f"{sum(sides['mk'] for name, sides in results.figures('writes', PODS).items() if name.startswith(prefixes)):.1f}"
-
-    return table(("resource", "a pod of a new Deployment with a Service", "a replaced pod of a rolling update"),
-                 ((label, total("until Ready", kinds), total("rolling update", kinds)) for label, kinds in WRITE_ROWS.items()))
+def node_row(results: Results, label: str, figure: str, node: str) -> tuple[str, str, str, str]:
+    times = f"{figure}: Kubernetes / {node}"  # a run in which mk's figure was 0 has no ratio
+    is_complete = results.runs(times) == results.runs(f"{figure}: {node}")
+    return (label, results.shown(f"{figure}: {node}"), results.shown(f"{figure}: Kubernetes"),
+            factor(results.median(times)) if is_complete else "")
 
 
-def headline(results: Results) -> str:
-    median, figures = results.median, results.figures("replicas-12", PODS)
-    time, memory = figures["until Ready: CPU per pod, ms"], figures["peak memory, MB"]
-    first = THROWAWAY_ROWS["the first created object"]
-    ready, started = median("first start: exec to node Ready") / 1000, median("pod start, one at a time: p50") / 1000
-    sentence = (f"An idle single-node cluster takes {median('idle: PSS'):.0f} MiB of memory and "
-                f"{results.shown('stripped binary')} of disk, is Ready {ready:.1f} s after its first start,\n"
-                f"and runs a pod {started:.2f} s after it was created.")
-    return sentence + "\n\n" + table(("the control plane", "mk", "Kubernetes 1.34 with etcd"), (
-        (f"processor time per pod, to deploy {PODS:,} pods on simulated nodes", f"{number(time['mk'])} ms",
-         f"{ratio(time)} times as much"),
-        ("peak memory with those pods", f"{number(memory['mk'])} MB", f"{ratio(memory)} times as much"),
-        ("from the start of a throwaway cluster to the first created object", results.shown(first),
-         f"{median(first + ', times sooner'):.0f} times as long"),
+def node_table(results: Results) -> str:
+    return table(("work", "mk", "Kubernetes", "ratio"), (
+        *(node_row(results, *row) for row in NODE_ROWS),
+        ("of `mk doctor`, in the server", results.shown("mk doctor, the server's processor time: mk"), "", "")))
+
+
+def pull_table(results: Results) -> str:
+    def row(label: str, figure: str, times: str = "") -> tuple[str, ...]:
+        sides = (f"{figure}: {side}" for side in ("mk", "containerd", "floor"))
+        return (label, *(results.shown(side).removesuffix(" x") if results.runs(side) else "" for side in sides),
+                factor(results.median(f"{figure}: {times}")) if times else "")
+
+    rebuilt = "pull, rebuilt layer of 50 MB, disk"
+    return table((f"an image of {results.shown(IMAGE_SIZE)}", "mk", "containerd", "the steps alone", "containerd / mk"), (
+        *(row(f"processor time with {packing}", f"pull, {packing}, processor", "containerd / mk")
+          for packing in ("gzip", "zstd")),
+        row("bytes written, divided by the image's size", "pull, gzip, written / image's size"),
+        row("disk taken by a rebuilt layer of 50 MB with one changed file, on ext4", rebuilt),
+        ("the same on XFS", results.shown(f"{rebuilt}: mk on XFS"), "", "", ""),
     ))
 
 
+def mirrored_table(results: Results) -> str:
+    shown = results.shown
+    return table(("what", "with the volume", "for comparison"), (
+        ("from a power cut until Redis acknowledges a write on the other machine", shown("outage with the volume"),
+         shown("outage without a volume") + " without a volume"),
+        ("synced writes of 4 KiB", shown("synced writes on the volume"),
+         shown("synced writes on DRBD over a whole disk") + " on DRBD over a whole disk"),
+        ("anonymous memory that the first volume and its pod add to a server",
+         shown("anonymous memory of the first volume and its pod"), ""),
+    ))
+
+
+def headline(results: Results) -> str:
+    def row(label: str, figure: str, comparison: str) -> tuple[str, str, str]:
+        times = factor(results.median(f"{figure}: Kubernetes / mk"))
+        return label, results.shown(f"{figure}: mk"), f"{times} times as {comparison}"
+
+    median, time = results.median, results.figures("cluster", PODS)["until Ready: CPU per pod, ms"]
+    ready = median("first start: exec to node Ready") / 1000
+    return table(("one node with 40 pods", "mk with its crun", "Kubernetes 1.34 with containerd"), (
+        row("processor time at rest", "at rest, processor", "much"),
+        row("memory at rest", "at rest, PSS", "much"),
+        row("writes to the disk at rest", "at rest, written", "much"),
+        row("a rolling update of 10 pods", "a rolling update of 10 pods", "long"),
+    )) + (f"\n\nAn empty cluster takes {median('idle: PSS'):.0f} MiB of memory and {results.shown('stripped binary')} of disk, "
+          f"and is Ready {ready:.1f} s after its first start. To deploy\n{PODS:,} pods on simulated nodes, "
+          f"Kubernetes' control plane takes {ratio(time)} times as much processor time as mk's.")
+
+
 def plot(results: Results) -> str:
-    return cluster_plot({size: results.figures("sizes", size) for size in SIZES} | {PODS: results.figures("replicas-30", PODS)})
+    return cluster_plot({size: results.figures("sizes", size) for size in SIZES} | {PODS: results.figures("cluster", PODS)})
 
 
 def texts(results: Results) -> dict[str, str]:
@@ -151,11 +204,13 @@ def texts(results: Results) -> dict[str, str]:
         "method": f"The run measured `{machine['version']}` on {machine['cores']} cores with Linux "
                   f"{'.'.join(machine['kernel'].split('.')[:2])}. Its steps were:\n\n"
                   + "\n".join(f"    bench/{command}" for command in STEPS.values()),
+        "node": node_table(results),
+        "pull": pull_table(results),
         "machine": machine_table(results),
         "throwaway": throwaway_table(results),
-        "shapes": cluster_table(results, "replicas of a Deployment", {str(each): (f"replicas-{each}", PODS) for each in SHAPES}),
-        "sizes": cluster_table(results, "pods; nodes", {f"{size:,}; {size // 30:,}": ("sizes", size) for size in SIZES}),
+        "sizes": cluster_table(results, "pods; nodes", {
+            f"{size:,}; {size // 30:,}": ("cluster" if size == PODS else "sizes", size) for size in sorted((*SIZES, PODS))}),
         "work": work_table(results),
-        "writes": writes_table(results),
+        "mirrored": mirrored_table(results),
         "headline": headline(results),
     }
