@@ -5,8 +5,8 @@
 #include <string>
 
 // libcurl's handles keep their connections open. Between transfers they wait here, for ten seconds at most.
-// libcurl cannot compare the CAs of two transfers, so `trust` must describe all that decides whom a
-// connection trusts and as whom it appears. Thread-safe.
+// libcurl cannot compare the CAs of two transfers, so `trust` must identify the CAs, the client certificate
+// and key, and whether the server's certificate is verified. These functions are thread-safe.
 namespace mk::net {
 
 CURL* take_curl_handle(const std::string& trust);  // a new one if none waits; nullptr if that fails
