@@ -145,8 +145,9 @@ done
 for folder in lib lib64; do ln -s "usr/$folder" "$new/$folder"; done
 libraries=$(echo "$new"/usr/lib/*-linux-gnu*)
 
-# The distribution's static libcurl asks for libraries that have no static form.
-build_library curl libcurl -DHTTP_ONLY=ON -DBUILD_CURL_EXE=OFF -DBUILD_TESTING=OFF -DCURL_USE_OPENSSL=ON -DUSE_NGHTTP2=ON \
+# The distribution's static libcurl asks for libraries that have no static form. mk needs HTTP, and SMTP for alerts.
+build_library curl libcurl -DCURL_DISABLE_{DICT,FILE,FTP,GOPHER,IMAP,LDAP,LDAPS,MQTT,POP3,RTSP,SMB,TELNET,TFTP}=ON \
+  -DBUILD_CURL_EXE=OFF -DBUILD_TESTING=OFF -DCURL_USE_OPENSSL=ON -DUSE_NGHTTP2=ON \
   -DCURL_USE_LIBSSH2=OFF -DCURL_DISABLE_{NETRC,NTLM,ALTSVC,HSTS}=ON -DCURL_CA_{BUNDLE,PATH}=none
 cp -r "$work"/source-curl/*/include/curl "$new/usr/include/"
 # The name that crun asks for.
