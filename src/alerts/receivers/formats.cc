@@ -1,0 +1,190 @@
+#include "receivers/formats.h"
+
+#include <fmt/chrono.h>
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "mk/api/record.h"
+#include "mk/base/ids.h"
+#include "mk/base/strings.h"
+#include "mk/base/utf8.h"
+#include "mk/pki/sha256.h"
+#include "receivers/message_text.h"
+
+namespace mk::alerts {
+namespace {
+
+using Notices = std::span<const Notice>;
+
+constexpr const char* kJsonHeader = "Content-Type: application/json";
+constexpr std::size_t kNtfyBytes = 4000;  // ntfy turns a message of more than 4,096 bytes into an attachment
+constexpr std::size_t kChatBytes = 2000;  // Discord's limit; Slack splits a text at 4,000 characters
+constexpr std::size_t kLongTextBytes = 32 << 10, kWebhookAlertsMax = 100;
+
+std::string id_of(const Alert& alert) {
+  pki::Sha256 hash;
+  hash.update(alert.key);
+  return hash.hex().substr(0, 16);
+}
+
+const char* severity_of(const Alert& alert) {
+  return alert.content.is_critical ? "critical" : "warning";
+}
+
+// RFC 2047. Plain text that looks like an encoded word is encoded too, because the receiver would decode it.
+std::string header_value(std::string_view text, std::string_view separator) {
+  constexpr std::size_t kBytesOfWord = 39;  // a line with an encoded word has at most 76 characters
+  const auto is_plain = [](unsigned char c) { return c >= ' ' && c < 0x7f; };
+  if (std::ranges::all_of(text, is_plain) && text.find("=?") == std::string_view::npos)
+    return std::string(text);
+  std::vector<std::string> words;
+  while (!text.empty()) {
+    const std::string_view part = utf8_head(text, kBytesOfWord);
+    words.push_back("=?UTF-8?B?" + base64_encode(part) + "?=");
+    text.remove_prefix(part.size());
+  }
+  return join(words, separator);
+}
+
+void format_webhook(net::Submission& out, std::string_view site, Notices notices) {
+  api::JsonArray alerts;
+  for (const Notice& notice : notices.first(std::min(notices.size(), kWebhookAlertsMax))) {
+    api::JsonObject item = alert_json(notice.alert);
+    if (notice.kind == Notice::Kind::kReminder) item["reminder"] = true;
+    alerts.push_back(std::move(item));
+  }
+  const std::size_t omitted = notices.size() - alerts.size();
+  out.headers = {kJsonHeader};
+  out.body = api::to_json(api::JsonObject{{"site", api::text(site)},
+                                          {"title", title_of(site, notices)},
+                                          {"text", body_of(notices, kLongTextBytes)},
+                                          {"alerts", std::move(alerts)},
+                                          {"omitted", omitted}});
+}
+
+void format_ntfy(net::Submission& out, std::string_view site, Notices notices) {
+  int priority = 2;  // without a sound; 3 is ntfy's default
+  for (const Notice& notice : notices)
+    if (!notice.is_over()) priority = std::max(priority, notice.alert.content.is_critical ? 4 : 3);
+  out.headers = {"Content-Type: text/plain; charset=utf-8",
+                 "X-Title: " + header_value(title_of(site, notices), " "),
+                 fmt::format("X-Priority: {}", priority)};
+  out.body = body_of(notices, kNtfyBytes);
+}
+
+// The text stands in a code block, in which chat programs apply no markup. A backtick could end that block,
+// and its substitute is no quotation mark, which would change the meaning of a command. Slack reads mentions
+// and links between angle brackets even there. "&&" stays, because only Slack would decode it.
+std::string escape_for_chat(std::string text) {
+  for (const std::string_view entity : {"amp;", "lt;", "gt;"})
+    text = replace_all(std::move(text), fmt::format("&{}", entity), fmt::format("&amp;{}", entity));
+  text = replace_all(replace_all(std::move(text), "<", "&lt;"), ">", "&gt;");
+  for (const std::string_view group : {"all", "channel", "everyone", "here"})
+    text = replace_all(std::move(text), fmt::format("@{}", group), fmt::format("@\u200b{}", group));
+  return replace_all(std::move(text), "`", "\u02cb");
+}
+
+void format_chat(net::Submission& out, std::string_view site, Notices notices) {
+  const std::string head = "```\n" + escape_for_chat(title_of(site, notices)) + "\n\n", tail = "\n```";
+  const std::string text =
+      head + body_of(notices, kChatBytes - head.size() - tail.size(), escape_for_chat) + tail;
+  out.headers = {kJsonHeader};
+  out.body = api::to_json(api::JsonObject{{"text", text}, {"unfurl_links", false}, {"unfurl_media", false}});
+}
+
+// Alertmanager resolves an alert at endsAt, unless it is sent again. A day keeps a broken line from looking
+// like a repair.
+void format_alertmanager(net::Submission& out, Notices notices, std::int64_t now) {
+  api::JsonArray alerts;
+  for (const Notice& notice : notices) {
+    const Alert& alert = notice.alert;
+    const Content& content = alert.content;
+    api::JsonObject labels{{"alertname", content.reason},
+                           {"severity", severity_of(alert)},
+                           {"site", alert.site},
+                           {"subject", content.subject},
+                           {"id", id_of(alert)}};
+    if (!content.ns.empty()) labels["namespace"] = content.ns;
+    if (!content.node.empty()) labels["node"] = content.node;
+    api::JsonObject annotations{{"summary", content.reason + ": " + content.subject},
+                                {"description", content.text}};
+    if (!content.advice.empty()) annotations["advice"] = content.advice;
+    if (!content.affects.empty()) annotations["affects"] = content.affects;
+    const std::int64_t lifetime = content.reason == kTestReason ? 5 * kMinute : kDay;
+    const std::int64_t end = notice.is_over() ? std::min(alert.resolved_at, now) : now + lifetime;
+    alerts.push_back(api::JsonObject{{"labels", std::move(labels)},
+                                     {"annotations", std::move(annotations)},
+                                     {"startsAt", time_text(std::min({alert.since, now, end}))},
+                                     {"endsAt", time_text(end)}});
+  }
+  out.headers = {kJsonHeader};
+  out.body = api::to_json(std::move(alerts));
+}
+
+// In base64, no line is too long or consists of a dot, and the server needs no extension.
+void format_mail(net::Submission& out, std::string_view site, Notices notices, std::int64_t now) {
+  constexpr std::size_t kLineLength = 76;
+  std::vector<std::string> lines{
+      fmt::format("Date: {:%a, %d %b %Y %H:%M:%S} +0000", fmt::gmtime(static_cast<std::time_t>(now))),
+      "From: " + out.sender,
+      "To: " + join(out.recipients, ",\r\n "),
+      "Subject: " + header_value(title_of(site, notices), "\r\n "),
+      fmt::format("Message-ID: <{}{}>", random_token(32), out.sender.substr(out.sender.find('@'))),
+      "Auto-Submitted: auto-generated",
+      "MIME-Version: 1.0",
+      "Content-Type: text/plain; charset=utf-8",
+      "Content-Transfer-Encoding: base64",
+      ""};
+  const std::string encoded =
+      base64_encode(replace_all(body_of(notices, kLongTextBytes) + "\n", "\n", "\r\n"));
+  for (std::size_t at = 0; at < encoded.size(); at += kLineLength)
+    lines.push_back(encoded.substr(at, kLineLength));
+  out.body = join(lines, "\r\n") + "\r\n";
+}
+
+}  // namespace
+
+api::JsonObject alert_json(const Alert& alert) {
+  const Content& content = alert.content;
+  api::JsonObject out{{"id", id_of(alert)},
+                      {"status", api::record::encode(alert.phase)},
+                      {"severity", severity_of(alert)},
+                      {"reason", content.reason},
+                      {"subject", content.subject},
+                      {"namespace", content.ns},
+                      {"message", content.text},
+                      {"advice", content.advice},
+                      {"affects", content.affects},
+                      {"since", time_text(alert.since)}};
+  if (alert.phase == Phase::kResolved) out["resolvedAt"] = time_text(alert.resolved_at);
+  return out;
+}
+
+net::Submission format_message(const Receiver& receiver, std::string_view site, Notices notices,
+                               std::int64_t now) {
+  MK_ASSERT(!notices.empty());
+  net::Submission out = receiver.target;
+  switch (receiver.kind) {
+    case Receiver::Kind::kWebhook:
+      format_webhook(out, site, notices);
+      break;
+    case Receiver::Kind::kNtfy:
+      format_ntfy(out, site, notices);
+      break;
+    case Receiver::Kind::kSlack:
+      format_chat(out, site, notices);
+      break;
+    case Receiver::Kind::kAlertmanager:
+      format_alertmanager(out, notices, now);
+      break;
+    case Receiver::Kind::kMail:
+      format_mail(out, site, notices, now);
+      break;
+    case Receiver::Kind::kHeartbeat:
+      break;
+  }
+  return out;
+}
+
+}  // namespace mk::alerts
