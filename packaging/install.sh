@@ -44,7 +44,7 @@ KEY=/etc/mk/release.pub  # mk verifies Plans with it too
 LAST_DATA=/etc/mk/uninstalled-data-dir  # for a purge after the service's settings are gone
 LOG=/var/log/mk.log  # with OpenRC
 LOGROTATE=/etc/logrotate.d/mk
-SECRETS="token agent-token s3-access-key s3-secret-key s3-session-token"
+SECRETS="token agent-token s3-access-key s3-secret-key s3-session-token alert-receiver alert-heartbeat-url"
 changed=
 
 say() { printf 'mk: %s\n' "$*"; }
@@ -275,7 +275,7 @@ choose_words() {
 # Flags that are secrets go to the file of the variables, the other words to their own.
 write_words() {
   eval "set -- $words"
-  count=$#
+  count=$# receivers=''
   while [ "$count" -gt 0 ]; do
     word=$1
     shift
@@ -285,14 +285,19 @@ write_words() {
       continue
     fi
     case "$word" in
-      *=*) variable "$name" "${word#*=}" ;;
+      *=*) secret_value=${word#*=} ;;
       *)
         [ "$count" -gt 0 ] || fail "$word needs a value"
-        variable "$name" "$1"
+        secret_value=$1
         shift
         count=$((count - 1))
         ;;
     esac
+    if [ "$name" = MK_ALERT_RECEIVER ]; then  # a list, whose flag may be repeated
+      receivers=${receivers:+$receivers,}$secret_value
+      secret_value=$receivers
+    fi
+    variable "$name" "$secret_value"
   done
   replace "$WORDS" 600 << END
 $(quoted "$@")

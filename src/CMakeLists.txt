@@ -31,6 +31,7 @@ add_subdirectory(kubectl)
 add_subdirectory(console)
 add_subdirectory(upgrade)
 add_subdirectory(mirror)
+add_subdirectory(alerts)
 # floor 5
 add_subdirectory(runtime)
 # floor 6

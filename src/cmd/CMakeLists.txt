@@ -1,5 +1,5 @@
 mk_room(cmd FLOOR 11 SMALL USES base rt api pki net host client instance snapshots restic backup migration node podnetwork runtime volumes kubelet
-  kubectl console gateway doctor compat
+  kubectl console gateway doctor alerts compat
   LINK mk_archive mk_re2)
 
 include(commit)

@@ -472,6 +472,24 @@ std::vector<Setting> backup_settings() {
   };
 }
 
+std::vector<Setting> alert_settings() {
+  return {
+      Setting(
+          "alert-receiver", &Options::alert_receivers,
+          "turns on alerts, and names their receivers: webhook+URL, ntfy+URL, slack+URL, alertmanager+URL or "
+          "smtp://HOST?from=ADDRESS&to=ADDRESS")
+          .secret(),
+      Setting("alert-heartbeat-url", &Options::alert_heartbeat_url,
+              "URL to request every minute while the cluster works, so that an outside service notices a "
+              "dead site")
+          .secret(),
+      Setting("alert-site-name", &Options::alert_site_name,
+              "name of the site in alerts (default: node-name)"),
+      Setting("alert-container-output", &Options::alert_container_output,
+              "let alerts quote a line of a failing container's log, which may contain a secret"),
+  };
+}
+
 std::vector<Setting> s3_settings() {
   return {
       Setting("s3", &S3Settings::on, "save snapshots to an S3 bucket too").k3s_name("etcd-s3"),
@@ -552,6 +570,7 @@ const std::vector<SettingGroup>& setting_groups() {
       {"Snapshots", "server", snapshot_settings()},
       {"Snapshots in S3", "server", s3_settings()},
       {"Backups", "server", backup_settings()},
+      {"Alerts", "server", alert_settings()},
       {"Recovery", "server", recovery_settings()},
   };
   return groups;

@@ -53,6 +53,7 @@
 #include "revocation_keeper.h"
 #include "rootless_network.h"
 #include "server_address.h"
+#include "server_alerts.h"
 #include "server_console.h"
 #include "server_flags.h"
 #include "server_group.h"
@@ -137,6 +138,7 @@ class ServerRole : public instance::Role {
   std::unique_ptr<Encryption> encryption_;
   std::unique_ptr<snapshots::SnapshotKeeper> snapshots_;
   std::unique_ptr<backup::Service> backups_;
+  std::unique_ptr<ServerAlerts> alerts_;
   std::unique_ptr<ServerFlags> flags_;
   TokenKeeper tokens_{process_, files_, options_.data_dir};
   RevocationKeeper revocations_{process_, options_.paths()};
@@ -164,6 +166,7 @@ Result<void> ServerRole::prepare() {
   instance::check_disabled(options_);
   instance::report_malformed_names(options_, problems_);
   MK_TRY(as_setting(backup::check_settings(options_)));
+  MK_TRY(as_setting(alerts::check_settings(alert_settings(options_))));
   node_name_ = snapshots::node_name_of(options_);
   MK_ASSIGN(const auto saving, offline::parse_saving(options_.offline_state));
   if (!options_.disable_agent && !node_)
@@ -277,6 +280,9 @@ apiserver::ServerOptions ServerRole::server_options() {
   };
   out.operations["health"] = [this](apiserver::OperationCall call) {
     return operate_on_health(std::move(call));
+  };
+  out.operations["alerts"] = [this](apiserver::OperationCall call) {
+    return alerts_->operate(std::move(call));
   };
   if (console_) out.console = console_->handler();
   return out;
@@ -425,6 +431,7 @@ rt::Task<Result<void>> ServerRole::start() {
 // The tasks use all components.
 rt::Task<> ServerRole::stop() {
   co_await tasks_.stop();
+  co_await stop_if_created(alerts_);
   co_await stop_if_created(backups_);  // before the node, whose end would count as the failure of a job
   safe_mode_.forget_crashes();
   co_await manager_.stop();
@@ -443,6 +450,10 @@ rt::Task<Result<void>> ServerRole::start_store() {
   MK_CO_TRY(instance::forget_original_servers(options_.paths()));
   if (options_.is_copy) kLog.warn(instance::describe_copy(options_.paths()).what);
   hold_virtual_ip();
+  alerts_ = std::make_unique<ServerAlerts>(process_, options_, files_, *group_, [this] {
+    return operate_on_health({"GET", "", nullptr});
+  });
+  MK_CO_TRY(alerts_->start());
   tasks_.spawn("follow the address", follow_addresses(*process_.clock, options_, network_, own_,
                                                       [this] { return use_addresses(); }));
   if (node_) node_->start_without_quorum();
@@ -470,6 +481,7 @@ rt::Task<Result<void>> ServerRole::start_api() {
   api_ = apiserver::make_api_server(process_.loop, *process_.clock, *encrypted_, server_options());
   MK_CO_TRY(co_await api_->start());
   group_->api_started();
+  alerts_->api_started();
   admin_ = &api_->client_as("system:mk", {"system:masters"});
   node_names_ = std::make_unique<apiserver::NodeNames>(*admin_, *process_.clock);
   api_->add_metrics([this, store = instance::store_dir(options_)] {

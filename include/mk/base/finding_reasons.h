@@ -232,6 +232,14 @@ inline constexpr FindingReasonRow kFindingReasons[] = {
     {"FailingCondition", Severity::kWarning, "an object of another kind has a failing condition"},
     {"RepeatedWarning", Severity::kWarning, "a warning event keeps repeating"},
     {"Affected", Severity::kNote, "a consequence of another finding, which is shown only below that finding"},
+    // Warnings ahead, and alerts
+    {"DiskFillingUp", Severity::kWarning,
+     "at its [present rate](alerts.md#warnings-ahead), the disk of a data directory is full within a week"},
+    {"CertificateExpiring", Severity::kWarning,
+     "the certificate of an Ingress is [not being renewed](alerts.md#warnings-ahead)"},
+    {"CertificateExpired", Severity::kCritical, "the certificate of an Ingress has expired"},
+    {"AlertDeliveryFailed", Severity::kWarning,
+     "a [receiver of alerts](../alerts.md) or the heartbeat URL does not accept mk's requests"},
     // Work that mk retries
     {"ReconcileFailed", Severity::kWarning, "a controller cannot reconcile an object"},
     {"ManifestFailed", Severity::kWarning, "a file of the manifest directory cannot be applied"},

@@ -23,6 +23,7 @@ int secrets_encrypt(std::vector<std::string> arguments);
 int certificate(std::vector<std::string> arguments);
 int check(std::vector<std::string> arguments);
 int doctor(std::vector<std::string> arguments);
+int alert(std::vector<std::string> arguments);
 int cleanup(std::vector<std::string> arguments);
 int leave(std::vector<std::string> arguments);
 int stop_pods(std::vector<std::string> arguments);

@@ -89,6 +89,11 @@ struct Options {
   int backup_retention_weekly = 8, backup_retention_monthly = 12;
   int backup_retention = 30, backup_pause_seconds = 10, backup_bandwidth = 0;
   int backup_namespace_seconds = 2 * 3600, backup_node_seconds = 6 * 3600, backup_memory = 0;
+  // alerts (mk/alerts/service.h)
+  std::vector<std::string> alert_receivers;
+  std::string alert_heartbeat_url;
+  std::string alert_site_name;  // "": the node's name
+  bool alert_container_output = false;
   // Encryption of objects at rest, from the first start on; later it is switched by `mk secrets-encrypt`.
   bool secrets_encryption = false;
   std::vector<std::string> secrets_encryption_resources{"secrets"};

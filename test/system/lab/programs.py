@@ -23,6 +23,7 @@ DEBIAN = {
     "etcd": "etcd-server",
     "etcdctl": "etcd-client",
     "pebble": "pebble",
+    "prometheus-alertmanager": "prometheus-alertmanager",
     "sshd": "openssh-server",
     "skopeo": "skopeo",
     "podman": "podman",

@@ -87,6 +87,7 @@ class Site:
         self.is_cluster_lost = False  # all servers have lost their disks
         self.credentials = None
         self.backups = None  # of life/backups.py
+        self.alerts = None  # of life/alerts.py
         self.restored_at = float("-inf")
         self._numbers, self._ending, self._writing = itertools.count(1), threading.Event(), threading.Lock()
         self._threads = [threading.Thread(target=each) for each in (self._supervise, self._write)]
@@ -104,7 +105,8 @@ class Site:
                 "kube-controller-manager-arg": ["node-monitor-grace-period=20s"], "snapshot-retention": RETENTION,
                 "kube-apiserver-arg": ["default-unreachable-toleration-seconds=10", "default-not-ready-toleration-seconds=10"],
                 "s3": True, "s3-endpoint": self.bucket.at(9000), "s3-insecure": True, "s3-bucket": "backups",
-                "s3-access-key": "key", "s3-secret-key": "secret", **(self.backups.settings() if self.backups else {})}
+                "s3-access-key": "key", "s3-secret-key": "secret", **(self.backups.settings() if self.backups else {}),
+                **(self.alerts.settings() if self.alerts else {})}
 
     def start(self):
         log = os.path.join(self.bucket.folder, "s3.log")
@@ -132,6 +134,8 @@ class Site:
         for each in self.machines + self.guests:
             each.host.end()
         self.bucket.end()
+        if self.alerts:
+            self.alerts.inbox.close()
 
     def _supervise(self):
         while not self._ending.wait(0.2):

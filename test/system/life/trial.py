@@ -10,13 +10,14 @@ import traceback
 from lab.wait import BUSY
 from life import checks
 from life.advice import Operator
+from life.alerts import Alerts
 from life.backups import Backups
 from life.events import EVENTS
 from life.site import NO_ANSWER, Site, Violation
 
 LAYOUTS = (("server", "agent"), ("server", "server", "witness"), ("server", "server", "server", "agent"))
 STEPS = 6
-FIRST_BACKUP_SEED = 10_000
+FIRST_BACKUP_SEED, FIRST_ALERT_SEED = 10_000, 20_000
 REST_SECONDS = 80 * BUSY  # until the site works again, with the operator's help
 SILENCE_SECONDS = 25 * BUSY  # for which the applications may fail without a finding
 HOST_STATE = "ip address; ip route; ip neigh; bridge fdb; ps -eo pid,args; iptables-save; nft list ruleset"
@@ -27,7 +28,7 @@ def plan(seed, steps=STEPS):
     """The layout and the names of the events."""
     chance = random.Random(seed)
     layout = chance.choice(LAYOUTS)
-    layout += ("backups",) * (seed >= FIRST_BACKUP_SEED)
+    layout += ("backups",) * (seed >= FIRST_BACKUP_SEED) + ("alerts",) * (seed >= FIRST_ALERT_SEED)
     names = [name for name, (_, _, needs) in EVENTS.items() if needs(layout)]
     return layout, chance.choices(names, [EVENTS[name][1] for name in names], k=steps)
 
@@ -36,8 +37,9 @@ class Trial:
     def __init__(self, lab, seed, layout, events, show=lambda line: None):
         self.seed, self.events, self.notes, self._show = seed, events, [], show
         self._began = time.monotonic()
-        self.site = Site(lab, tuple(each for each in layout if each != "backups"), self.note)
+        self.site = Site(lab, tuple(each for each in layout if each not in ("backups", "alerts")), self.note)
         self.site.backups = Backups(self.site) if "backups" in layout else None
+        self.site.alerts = Alerts(self.site) if "alerts" in layout else None
         self.operator = Operator(self.site)
         self._fresh = None
 

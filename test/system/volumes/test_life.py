@@ -29,7 +29,7 @@ class ShortSeed(Lives):
 class EveryEvent(Lives):
     def test_each_event_in_the_smallest_layout_that_has_it(self):
         left = dict(EVENTS)
-        for layout in (*LAYOUTS, LAYOUTS[0] + ("backups",)):
+        for layout in (*LAYOUTS, LAYOUTS[0] + ("backups",), LAYOUTS[1] + ("alerts",)):
             events = [name for name, (_, _, needs) in left.items() if needs(layout)]
             for name in events:
                 del left[name]

@@ -1,0 +1,115 @@
+#include "survey.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "mk/base/strings.h"
+#include "receivers/message_text.h"
+
+namespace mk::alerts {
+namespace {
+
+constexpr std::size_t kSubjectMax = 200, kTextMax = 700, kAdviceMax = 700, kAffectsMax = 200, kKeyMax = 500;
+constexpr std::string_view kNodeSubject = "node ";
+
+// A pod's name changes when it is replaced, and its reason alternates while it crashes. Its workload stays.
+std::string key_of_pod(const doctor::Cluster& cluster, const api::Object& pod) {
+  constexpr int kOwnersMax = 2;  // a ReplicaSet and its Deployment, or a Job and its CronJob
+  const api::Object* top = &pod;
+  for (int i = 0; i < kOwnersMax; ++i) {
+    const api::Json* reference = api::controller_of(top->json());
+    const api::Object& owner = cluster.find_uid(reference == nullptr ? "" : api::str(*reference, "uid"));
+    if (owner && owner.ns() == pod.ns()) top = &owner;
+  }
+  return "pods of " + cluster.subject_of(*top);
+}
+
+std::string key_of(const doctor::Cluster& cluster, const Finding& finding) {
+  // A server that starts without a quorum reports it about its machine, and a running one about the cluster.
+  if (finding.reason == "QuorumLost") return finding.reason;
+  const api::Object& object = cluster.find_subject(finding.about);
+  if (object && finding.about.starts_with("pod ") && finding.severity == Severity::kWarning)
+    return key_of_pod(cluster, object);
+  return one_line(fmt::format("{} {} {}", to_string(finding.severity), finding.reason, finding.about),
+                  kKeyMax);
+}
+
+// The keys of all that the finding stands for besides its own subject.
+void add_hidden(const doctor::Cluster& cluster, const Finding& finding, std::set<std::string>& out) {
+  Finding other = finding;
+  for (const Finding::Reference& each : finding.alike) {
+    const std::string name = each.ns.empty() ? each.name : each.ns + "/" + each.name;
+    other.about = finding.about.substr(0, finding.about.rfind(' ') + 1) + name;
+    out.insert(key_of(cluster, other));
+  }
+  for (const Finding& each : finding.consequences) {
+    out.insert(key_of(cluster, each));
+    add_hidden(cluster, each, out);
+  }
+}
+
+std::string affected_text(const Finding& finding) {
+  constexpr std::size_t kNamed = 3;
+  std::vector<std::string> names;
+  for (const Finding& each : finding.consequences)
+    if (std::ranges::count(names, each.about) == 0 && names.size() < kNamed) names.push_back(each.about);
+  const std::size_t more = finding.consequences.size() - names.size();
+  return one_line(join(names, ", "), kAffectsMax) + (more > 0 ? fmt::format(" and {} more", more) : "");
+}
+
+std::string advice_text(const Finding& finding, const RenderedAdvice& advice) {
+  if (finding.advice.kind == Advice::Kind::kDecision && !advice.command.empty())
+    return fmt::format("decide ({}), and then run: {}", advice.comment, advice.command);
+  return advice.comment.empty() || advice.command.empty()
+             ? advice.comment + advice.command
+             : fmt::format("({}) {}", advice.comment, advice.command);
+}
+
+Content content_of(const doctor::Cluster& cluster, const Finding& finding, ContainerOutput output) {
+  AdviceReader reader;
+  reader.start_method = cluster.start_method;
+  const RenderedFinding shown = render(finding, reader, output);
+  Content out;
+  out.reason = finding.reason;  // never the cited one, which a tenant may choose
+  out.subject = one_line(shown.about, kSubjectMax);
+  out.text =
+      one_line(shown.reason == finding.reason ? shown.what : shown.reason + ": " + shown.what, kTextMax);
+  out.advice = advice_text(finding, shown.advice);
+  if (one_line(out.advice, kAdviceMax) != out.advice) out.advice = "mk doctor";  // a command is never altered
+  out.affects = affected_text(finding);
+  out.is_critical = finding.severity == Severity::kCritical;
+  if (finding.about.starts_with(kNodeSubject))
+    out.node = one_line(finding.about.substr(kNodeSubject.size()), kKeyMax);
+  else
+    out.ns = one_line(finding.ns(), kSubjectMax);
+  return out;
+}
+
+}  // namespace
+
+Survey survey_of(const doctor::Cluster& cluster, const std::vector<Finding>& findings,
+                 const Reporters& reporters, ContainerOutput output) {
+  Survey out;
+  out.has_objects = cluster.failure.empty();
+  const bool is_outage_explained = std::ranges::any_of(findings, [](const Finding& each) {
+    return each.reason == "QuorumLost" || each.reason == "QuorumUnhealthy";
+  });
+  for (const Finding& finding : findings) {
+    add_hidden(cluster, finding, out.consequences);
+    if (finding.severity == Severity::kNote || (finding.reason == "APIUnavailable" && is_outage_explained))
+      continue;
+    Content content = content_of(cluster, finding, output);
+    // Only the node itself can tell that one of its problems has ended.
+    if (!content.node.empty()) content.source = content.scope();
+    if (finding.reason == "NotReady" && !content.node.empty()) out.silent_sources.insert(content.source);
+    const auto reporter = reporters.find({finding.about, finding.reason});
+    if (reporter != reporters.end() && finding.reason != "QuorumLost") content.source = reporter->second;
+    out.causes.push_back({key_of(cluster, finding), std::move(content)});
+  }
+  // The share of a scope goes to its critical findings first.
+  std::ranges::stable_partition(out.causes, [](const Observation& each) { return each.content.is_critical; });
+  return out;
+}
+
+}  // namespace mk::alerts
