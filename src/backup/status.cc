@@ -7,8 +7,10 @@
 #include <boost/json/object.hpp>
 
 #include "mk/base/files.h"
+#include "mk/base/finding_reasons.h"
 #include "mk/base/log.h"
 #include "mk/base/metrics.h"
+#include "mk/base/strings.h"
 #include "mk/rt/clock.h"
 #include "operation_steps.h"
 #include "operations.h"
@@ -35,28 +37,45 @@ std::int64_t seconds_of(const std::string& time) {
   return parsed ? rt::unix_seconds(*parsed) : 0;
 }
 
+Advice run_on_cluster(const char* command, const char* comment = "") {
+  return Advice::next_step(AdviceStep::on_cluster(command), comment);
+}
+
+Advice backup_again() {
+  return run_on_cluster("mk backup now", "after you removed the cause");
+}
+
+Advice accept_loss(const char* condition) {
+  return Advice::decision({AdviceStep::on_machine(kAcceptLossCommand)}, condition);
+}
+
+// An error of a node may contain the output of a tenant's hook.
+std::string node_error(std::string_view error) {
+  constexpr std::size_t kErrorMax = 1500;
+  return excerpt(replace_all(std::string(error), "\n", " "), kErrorMax);
+}
+
 // `key` tells the problems of one reason apart.
-void add_problem(std::map<std::string, LastingProblem>& out, const std::string& key, LastingProblem problem) {
+void add_problem(std::map<std::string, Finding>& out, const std::string& key, Finding problem) {
   out.emplace(problem.reason + " " + key, std::move(problem));
 }
 
-void add_recorded_problems(const DestinationRecord& record, std::map<std::string, LastingProblem>& out) {
+void add_recorded_problems(const DestinationRecord& record, std::map<std::string, Finding>& out) {
   if (record.has_lost_backups())
     add_problem(out, record.name,
                 {"", "BackupMissing",
                  describe_lost(record) +
                      ". mk deletes no old backup meanwhile. `mk backup check` finds those that are back",
-                 fmt::format("{}    # only if they are gone for good", kAcceptLossCommand)});
+                 accept_loss("only if they are gone for good")});
   for (const Damage& each : record.damage) {
     if (each.is_accepted) continue;
-    add_problem(
-        out, record.name + each.repository,
-        {"", "BackupCheckFailed",
-         fmt::format("in {}, {}. `mk backup list` marks the backups that use it", record.address,
-                     describe_damage(each)),
-         each.is_retired ? fmt::format("{}    # only if you can do without them; they stay until they expire",
-                                       kAcceptLossCommand)
-                         : "mk backup now    # it repairs the damage; replace a disk that is failing"});
+    add_problem(out, record.name + each.repository,
+                {"", "BackupCheckFailed",
+                 fmt::format("in {}, {}. `mk backup list` marks the backups that use it", record.address,
+                             describe_damage(each)),
+                 each.is_retired ? accept_loss("only if you can do without them; they stay until they expire")
+                                 : run_on_cluster("mk backup now",
+                                                  "it repairs the damage; replace a disk that is failing")});
   }
 }
 
@@ -122,7 +141,7 @@ const Manifest* Status::newest() const {
 
 void Status::add_problems(const DestinationStatus& destination, api::Seconds started, api::Seconds now,
                           Problems& out) const {
-  const auto add = [&](const std::string& key, LastingProblem problem) {
+  const auto add = [&](const std::string& key, Finding problem) {
     if (destinations.size() > 1) problem.what = fmt::format("in {}, {}", destination.address, problem.what);
     add_problem(out, destination.address + key, std::move(problem));
   };
@@ -131,77 +150,84 @@ void Status::add_problems(const DestinationStatus& destination, api::Seconds sta
   if (!destination.backup_error.empty())
     add("",
         {"", "BackupFailed", fmt::format("the last backup failed, and {}: {}", age, destination.backup_error),
-         "mk backup now    # after you removed the cause"});
+         backup_again()});
   else if (const auto late = due(destination, 2, started);
            late && now >= *late && now >= started + std::chrono::minutes(10))
-    add("", {"", "BackupOld", "at least two scheduled backups are missing; " + age, "mk backup now"});
+    add("", {"", "BackupOld", "at least two scheduled backups are missing; " + age,
+             run_on_cluster("mk backup now")});
   if (!destination.prune_error.empty())
     add("", {"", "BackupPruneFailed", "old backups were not deleted: " + destination.prune_error,
-             "mk backup check; mk backup now"});
+             run_on_cluster("mk backup check; mk backup now")});
   if (!destination.check_error.empty())
     add("", {"", "BackupCheckFailed", "the backups could not be read back: " + destination.check_error,
-             "mk backup check    # after you removed the cause"});
+             run_on_cluster("mk backup check", "after you removed the cause")});
   if (!destination.other_writer.empty())
     add("", {"", "BackupDestinationShared",
              "a restored copy of this cluster on " + destination.other_writer +
                  " adds backups to the same destination, so the newest may not be this cluster's",
-             "mk backup list    # then stop that copy, and delete its backups"});
+             Advice::next_step(AdviceStep::on_machine("mk backup list"),
+                               "then stop that copy, and delete its backups")});
   for (const Entry& entry : last ? last->entries : std::vector<Entry>()) {
     if (!entry.error.empty())
       add(entry.repository,
           {entry.subject(), "VolumeBackupFailed",
            fmt::format("the last backup lacks it, and {}: {}",
                        entry.snapshot.empty() ? "it has no backup" : "its newest is from " + entry.time,
-                       entry.error),
-           "mk backup now    # after you removed the cause"});
+                       node_error(entry.error)),
+           backup_again()});
     else if (!entry.inconsistency.empty())
       add(entry.repository, {entry.subject(), "VolumeBackupInconsistent",
                              "its newest backup is not of one instant, so a database in it may not open: " +
-                                 entry.inconsistency,
-                             "mk backup now    # after you removed the cause"});
+                                 node_error(entry.inconsistency),
+                             backup_again()});
   }
   for (const Omission& each : last ? last->omitted : std::vector<Omission>())
     if (each.kind == Omission::Kind::kNotIncluded)
       add(each.volume,
-          {each.subject(), "VolumeNotSaved", "the last backup lacks it: " + each.reason, each.command});
+          {each.subject(), "VolumeNotSaved", "the last backup lacks it: " + each.reason,
+           Advice::decision(parse_advice(each.command).steps, parse_advice(each.command).comment)});
 }
 
 Status::Problems Status::problems(api::Seconds started, api::Seconds now) const {
   Problems out;
-  const auto add = [&out](const std::string& key, LastingProblem problem) {
+  const auto add = [&out](const std::string& key, Finding problem) {
     add_problem(out, key, std::move(problem));
   };
   for (const DestinationStatus& each : destinations) add_problems(each, started, now, out);
   for (const DestinationRecord& each : records) add_recorded_problems(each, out);
   if (!marks_error.empty())
     add("", {"", "RestoreWaiting", "the restore of the site cannot continue yet: " + marks_error,
-             "mk kubectl get validatingwebhookconfigurations,mutatingwebhookconfigurations"});
+             run_on_cluster("mk kubectl get validatingwebhookconfigurations,mutatingwebhookconfigurations")});
   if (newest() != nullptr && options_.backup_password_file.empty() &&
       !file_exists(password_shown_mark(options_)))
     add("", {"", "BackupPasswordNotSaved",
              "no backup can be restored on another machine without the password, which only the servers have",
-             "mk backup password    # and keep it outside the cluster"});
+             Advice::next_step(AdviceStep::on_machine("mk backup password"),
+                               "keep its output outside the cluster")});
   std::vector<Entry> restores = images;
   for (const Operation& operation : operations) {
     if (operation.status.message.empty() || operation.status.phase == volumes::Phase::kCancelling) continue;
     for (const volumes::Item& item : operation.status.items) {
       if (operation.spec.is_move())
-        add(item.volume, {"volume " + item.volume, "MoveWaiting",
-                          operation.status.message + ". " + way_out(operation), "mk kubectl get nodes"});
+        add(item.volume,
+            {"volume " + item.volume, "MoveWaiting", operation.status.message + ". " + way_out(operation),
+             run_on_cluster("mk kubectl get nodes")});
       else
         restores.emplace_back(entry_of(item)).error = error_of(operation, item) + ". " + way_out(operation);
     }
   }
   for (const Entry& entry : restores) {
-    const std::string hand_over = "mk backup restore --node " + entry.node;
-    add(entry.subject(),
-        {entry.subject(), "RestoreWaiting", "its restore is repeated until it succeeds: " + entry.error,
-         entry.volume.empty() && entry.error.ends_with("`" + hand_over + "`")
-             ? hand_over + "    # if this machine is the successor"
-             : fmt::format(
-                   "mk kubectl get node {0}    # if that machine is lost, `mk kubectl delete node {0}` "
-                   "places its data on another",
-                   entry.node)});
+    const AdviceStep hand_over = AdviceStep::on_cluster("mk backup restore --node {}", {entry.node});
+    Finding finding(entry.subject(), "RestoreWaiting",
+                    "its restore is repeated until it succeeds: " + node_error(entry.error),
+                    Advice::next_step(AdviceStep::on_cluster("mk kubectl get node {}", {entry.node})));
+    if (entry.volume.empty() && entry.error.ends_with("`" + hand_over.command + "`"))
+      finding.advice = Advice::decision({hand_over}, "if this machine is the successor");
+    else
+      finding.what +=
+          fmt::format(". If that machine is lost, `mk kubectl delete node {}` places its data on another",
+                      shell_word(entry.node));
+    add(entry.subject(), std::move(finding));
   }
   return out;
 }

@@ -58,7 +58,7 @@ class Status {
   std::string metrics() const;
 
  private:
-  using Problems = std::map<std::string, LastingProblem>;
+  using Problems = std::map<std::string, Finding>;
   void add_problems(const DestinationStatus& destination, api::Seconds started, api::Seconds now,
                     Problems& out) const;
   Problems problems(api::Seconds started, api::Seconds now) const;

@@ -75,13 +75,12 @@ RenderedFinding render(const Finding& finding, const AdviceReader& reader, Conta
   return {on_one_line(about), on_one_line(finding.shown_reason()), on_one_line(what), std::move(advice)};
 }
 
-std::string excerpt(std::string_view text) {
-  constexpr std::size_t kLongest = 300;
+std::string excerpt(std::string_view text, std::size_t bytes_max) {
   text = text.substr(0, text.find('\n'));
   while (text.ends_with('.') || text.ends_with(' ')) text.remove_suffix(1);
-  std::string out(utf8_head(text, text.size() <= kLongest ? kLongest : 2 * kLongest / 3));
+  std::string out(utf8_head(text, text.size() <= bytes_max ? bytes_max : 2 * bytes_max / 3));
   // An error often ends with its cause.
-  if (text.size() > kLongest) out.append(" ... ").append(utf8_tail(text, kLongest / 3));
+  if (text.size() > bytes_max) out.append(" ... ").append(utf8_tail(text, bytes_max / 3));
   std::ranges::replace(out, '`', '\'');
   return on_one_line(out);
 }

@@ -11,12 +11,12 @@ namespace {
 
 struct ProblemBook {
   std::mutex mutex;
-  std::map<std::pair<const ProblemReporter*, std::string>, LastingProblem> open;
+  std::map<std::pair<const ProblemReporter*, std::string>, Finding> open;
   ProblemObserver observer;
 
   // The callers of these two hold `mutex`.
-  std::vector<LastingProblem> all() const {
-    std::vector<LastingProblem> out;
+  std::vector<Finding> all() const {
+    std::vector<Finding> out;
     out.reserve(open.size());
     for (const auto& [key, problem] : open) out.push_back(problem);
     return out;
@@ -40,13 +40,15 @@ ProblemReporter::~ProblemReporter() {
     book.publish();
 }
 
-void ProblemReporter::report(const std::string& key, LastingProblem problem) const {
+void ProblemReporter::report(const std::string& key, Finding problem) const {
   ProblemBook& book = problem_book();
   const std::lock_guard lock(book.mutex);
-  const auto [known, is_new] = book.open.try_emplace({this, key});
-  if (known->second == problem) return;
-  if (is_new) Log("problem").warn(problem.what, "about", problem.about, "reason", problem.reason);
-  known->second = std::move(problem);
+  const auto known = book.open.find({this, key});
+  if (known != book.open.end() && known->second == problem) return;
+  if (known == book.open.end())
+    Log("problem").warn(render(problem, {}, ContainerOutput::kOmitted).what, "about", problem.about, "reason",
+                        problem.shown_reason());
+  book.open.insert_or_assign({this, key}, std::move(problem));
   book.publish();
 }
 
@@ -55,11 +57,12 @@ void ProblemReporter::resolve(const std::string& key) const {
   const std::lock_guard lock(book.mutex);
   const auto ended = book.open.extract({this, key});
   if (!ended) return;
-  Log("problem").info("a problem has ended", "about", ended.mapped().about, "reason", ended.mapped().reason);
+  Log("problem").info("a problem has ended", "about", ended.mapped().about, "reason",
+                      ended.mapped().shown_reason());
   book.publish();
 }
 
-std::vector<LastingProblem> open_problems() {
+std::vector<Finding> open_problems() {
   ProblemBook& book = problem_book();
   const std::lock_guard lock(book.mutex);
   return book.all();
@@ -68,7 +71,7 @@ std::vector<LastingProblem> open_problems() {
 std::string problem_metrics() {
   static constexpr Metric kProblems{"mk_problems", "gauge", "Lasting problems that components report"};
   MetricSet out;
-  for (const LastingProblem& each : open_problems()) out.add(kProblems, metric_label("reason", each.reason));
+  for (const Finding& each : open_problems()) out.add(kProblems, metric_label("reason", each.shown_reason()));
   return out.text();
 }
 

@@ -1,5 +1,7 @@
 #include "mk/base/retried_work.h"
 
+#include "mk/base/finding_reasons.h"
+
 #include "mk/base/log.h"
 #include "mk/base/utf8.h"
 
@@ -20,8 +22,11 @@ void RetriedWork::fail(const std::string& error, const std::string& about, Clock
     known = failures_.emplace(about, Failure{now, ""}).first;
   }
   known->second.error = head;
-  if (now - known->second.since >= kLasting)
-    problems_.report(about, {about, reason_, fmt::format("mk {}{}{}", failure_, kMark, head), ""});
+  if (now - known->second.since < kLasting) return;
+  // The error of an object's work may repeat the text of that object.
+  const std::string cause = about.empty() ? std::string(head) : excerpt(head, kErrorMax);
+  problems_.report(about, finding_with_reported_reason(about, reason_, "OtherProblem",
+                                                       fmt::format("mk {}{}{}", failure_, kMark, cause)));
 }
 
 void RetriedWork::end(const std::string& about) {

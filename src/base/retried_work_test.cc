@@ -14,8 +14,9 @@ TEST_CASE("A failure is a problem from when it has lasted until it ends", "[prob
 
   work.fail("no disk", "file a", later);
   work.fail("no disk", "file b", later);
-  CHECK(open_problems() == std::vector<LastingProblem>{
-                               {"file a", "CopyFailed", "mk cannot copy, and keeps trying: no disk", ""}});
+  REQUIRE(open_problems().size() == 1);
+  CHECK(open_problems()[0].about == "file a");
+  CHECK(open_problems()[0].summary() == "CopyFailed: mk cannot copy, and keeps trying: no disk");
   CHECK_THAT(process_metrics(), Catch::Contains("mk_problems{reason=\"CopyFailed\"} 1\n"));
 
   work.record(ok(), "file a");

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "mk/api/any_object.h"
+#include "mk/base/finding_reasons.h"
 
 namespace mk::client {
 
@@ -57,14 +58,14 @@ std::vector<api::Key> NamespaceShares::settle(const api::Key& changed) {
   if (account.beyond.empty()) {
     problems_.resolve(changed.ns);
   } else {
-    problems_.report(
-        changed.ns,
-        {"namespace " + changed.ns, "LimitExceeded",
-         fmt::format("it has used its share of {}, which leaves out its {} from {} on", what_, resource_,
-                     account.beyond.begin()->first.second),
-         fmt::format(
-             "mk kubectl get {} -n {} --sort-by=.metadata.creationTimestamp    # and delete or shrink some",
-             resource_, changed.ns)});
+    problems_.report(changed.ns,
+                     {"namespace " + changed.ns, "LimitExceeded",
+                      fmt::format("it has used its share of {}, which leaves out its {} from {} on", what_,
+                                  resource_, account.beyond.begin()->first.second),
+                      Advice::next_step(AdviceStep::on_cluster(
+                                            "mk kubectl get {} -n {} --sort-by=.metadata.creationTimestamp",
+                                            {resource_, changed.ns}),
+                                        "then delete or shrink some")});
   }
   if (account.created.empty()) accounts_.erase(changed.ns);
   return out;

@@ -35,7 +35,7 @@ std::set<api::Key> beyond_share(const std::map<api::Key, Entry>& all, std::size_
 }  // namespace
 
 TEST_CASE("the oldest objects of each namespace fit, whatever the order of the changes") {
-  std::vector<LastingProblem> problems;
+  std::vector<Finding> problems;
   observe_problems([&problems](const auto& all) { problems = all; });
   {
     std::mt19937 random(1);

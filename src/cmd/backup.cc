@@ -14,6 +14,7 @@
 #include "backup_browse.h"
 #include "backup_job.h"
 #include "backup_objects.h"
+#include "backup_stream.h"
 #include "json_output.h"
 #include "mk/api/cron.h"
 #include "mk/base/strings.h"
@@ -103,7 +104,7 @@ Result<std::string> parse_until(std::string text) {
 // Omissions do not change the exit code, because no administrator has included those claims.
 void print_omissions(const api::Json& result) {
   for (const api::Json& each : api::list(result, "omitted")) {
-    const auto text = [&each](std::string_view key) { return terminal_text(api::str(each, key)); };
+    const auto text = [&each](std::string_view key) { return one_line(api::str(each, key)); };
     const std::string subject = text("claim").empty() ? "volume " + text("volume")
                                                       : "claim " + text("namespace") + "/" + text("claim");
     fmt::print("{} {}: {}\n", text("kind") == "NotIncluded" ? "NOT saved:" : "skipped", subject,

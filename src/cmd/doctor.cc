@@ -1,14 +1,19 @@
+#include <fmt/format.h>
+
+#include <algorithm>
 #include <cstdio>
+#include <filesystem>
 
 #include "admin.h"
 #include "json_output.h"
 #include "mk/base/files.h"
+#include "mk/base/finding_reasons.h"
 #include "mk/base/strings.h"
 #include "mk/base/terminal_text.h"
 #include "mk/client/connection.h"
 #include "mk/cmd/verbs.h"
 #include "mk/doctor/examine.h"
-#include "mk/doctor/target.h"
+#include "mk/instance/host.h"
 #include "mk/instance/witness_files.h"
 #include "mk/kubectl/kubectl.h"
 #include "mk/node/health.h"
@@ -22,18 +27,18 @@ namespace mk::cmd {
 namespace {
 
 struct Verdict {
-  std::vector<doctor::Finding> findings;
+  std::vector<Finding> findings;
   doctor::Scope scope;
 };
 
 // The findings of this machine, unless the flags name another cluster.
-std::vector<doctor::Finding> examine_this_machine(const AdminFlags& flags) {
-  std::vector<doctor::Finding> out;
+std::vector<Finding> examine_this_machine(const AdminFlags& flags) {
+  std::vector<Finding> out;
   if (!flags.flags().is_named("kubeconfig") || flags.flags().is_named("data-dir"))
     out = node::examine_machine(flags.options());
   const std::string unapplied = read_file(unapplied_protections_file(flags.options())).value_or("");
   for (auto& each : doctor::unapplied_protections("this server", unapplied))
-    doctor::adapt_advice(out.emplace_back(std::move(each)), node::start_method(flags.options().data_dir));
+    out.emplace_back(std::move(each)).advice.start_method = node::start_method(flags.options().data_dir);
   return out;
 }
 
@@ -56,9 +61,10 @@ rt::Task<> run_examination(const AdminFlags& flags, std::string server, doctor::
                            rt::BlockingPool& pool, Verdict& out) {
   doctor::Cluster& cluster = examination.cluster();
   cluster.start_method = node::start_method(flags.options().data_dir);
+  // These come first, because a server's copies of them are written for a reader on another machine.
+  cluster.add("health", doctor::findings_json(examine_this_machine(flags)));
   if (auto read = co_await examination.read(); !read.ok())
     fail("doctor", std::move(read).error().wrap(server));
-  cluster.add("health", doctor::findings_json(examine_this_machine(flags)));
   auto ask_others = [&] { add_other_servers(flags.kubeconfig(), cluster); };  // nothing cancels this task
   co_await pool.run(std::move(ask_others));
   out.findings = co_await examination.findings();
@@ -100,33 +106,53 @@ Verdict examine_all(const AdminFlags& flags, bool is_agent) {
   Verdict out{examine_this_machine(flags), {}};
   if (out.findings.empty())
     out.findings.push_back(
-        {"cluster",
+        {"cluster", "NoCluster",
          "no cluster was found, because the kubeconfig " + flags.kubeconfig() + " is missing or unusable",
-         "mk check    # tests whether mk can run here; --kubeconfig names another cluster", "NoCluster"});
+         Advice::next_step(AdviceStep::on_machine("mk check"),
+                           "tests whether mk can run here; --kubeconfig names another cluster")});
   return out;
 }
 
-void print_finding(const doctor::Finding& finding) {
+// A command has a line of its own, because zsh would pass a pasted comment to it as arguments.
+std::string advice_lines(Advice::Kind kind, const RenderedAdvice& advice) {
+  const char* label = kind == Advice::Kind::kRepair     ? "repair"
+                      : kind == Advice::Kind::kDecision ? "decision"
+                                                        : "next step";
+  std::string out;
+  if (!advice.comment.empty() || kind != Advice::Kind::kNextStep)
+    out = fmt::format("\n  {}: {}", label, advice.comment);
+  return advice.command.empty() ? out : out + "\n    " + advice.command;
+}
+
+void print_finding(const Finding& finding, const AdviceReader& reader) {
   constexpr std::size_t kShown = 8;
   const auto& consequences = finding.consequences;
-  std::string text = finding.about + ": " + finding.summary() + "\n    " + finding.cure;
-  for (const auto& each : std::span(consequences).first(std::min(consequences.size(), kShown)))
-    text += "\n  affects " + each.about + ": " + each.what;
+  const RenderedFinding shown = render(finding, reader, ContainerOutput::kShown);
+  std::string text =
+      fmt::format("{}{}: {}: {}{}", finding.severity == Severity::kNote ? "note: " : "", shown.about,
+                  shown.reason, shown.what, advice_lines(finding.advice.kind, shown.advice));
+  for (const auto& each : std::span(consequences).first(std::min(consequences.size(), kShown))) {
+    const RenderedFinding affected = render(each, reader, ContainerOutput::kShown);
+    text += "\n  affects " + affected.about + ": " + affected.what;
+  }
   if (consequences.size() > kShown)
     text += "\n  affects " + std::to_string(consequences.size() - kShown) + " more, which -o json lists";
   std::puts(terminal_text(text).c_str());
 }
 
-std::vector<doctor::Finding> check_networks(const std::string& kubeconfig) {
+std::vector<Finding> check_networks(const std::string& kubeconfig) {
   std::fputs("mk doctor: waiting for the nodes to check their pod network\n", stderr);
   const auto silent = repeat_network_checks(kubeconfig);
   if (!silent.ok())
-    return {{"cluster", "the nodes were not asked to check their network: " + silent.error().message(),
-             "mk doctor --network    # on a server, as a user who may patch Nodes", "NetworkNotChecked"}};
-  std::vector<doctor::Finding> out;
+    return {{"cluster", "NetworkNotChecked",
+             "the nodes were not asked to check their network: " + silent.error().message(),
+             Advice::next_step(AdviceStep::on_cluster("mk doctor --network"), "as a user who may patch Nodes")
+                 .on("a server")}};
+  std::vector<Finding> out;
   for (const std::string& name : *silent)
-    out.push_back({"node " + name, "it has not checked its network; it may run an earlier release of mk",
-                   "mk kubectl get node " + name, "NetworkNotChecked"});
+    out.push_back({"node " + name, "NetworkNotChecked",
+                   "it has not checked its network; it may run an earlier release of mk",
+                   Advice::next_step(AdviceStep::on_cluster("mk kubectl get node {}", {name}))});
   return out;
 }
 
@@ -153,18 +179,20 @@ int doctor(std::vector<std::string> arguments) {
       has_no_api && !flags.flags().is_named("kubeconfig") && !file_exists(flags.kubeconfig());
   if (is_agent)
     std::fputs("mk doctor: only this machine is examined; run it on a server for the cluster\n", stderr);
-  auto findings = checks_network ? check_networks(flags.kubeconfig()) : std::vector<doctor::Finding>();
+  auto findings = checks_network ? check_networks(flags.kubeconfig()) : std::vector<Finding>();
   Verdict verdict = examine_all(flags, is_agent);
   std::ranges::move(verdict.findings, std::back_inserter(findings));
-  if (!is_agent)
-    for (auto& each : findings) doctor::name_target(each, {flags.kubeconfig()});
+  AdviceReader reader{.host = instance::host_name()};
+  if (!is_agent) reader.kubeconfig = std::filesystem::absolute(flags.kubeconfig()).string();
+  const bool is_healthy =
+      std::ranges::all_of(findings, [](const Finding& each) { return each.severity == Severity::kNote; });
   if (is_json) {
-    print_json_items(doctor::findings_json(findings));
+    print_json_items(doctor::findings_json(findings, reader));
   } else {
-    for (const auto& each : findings) print_finding(each);
-    if (findings.empty()) print_verdict(verdict.scope);
+    if (is_healthy) print_verdict(verdict.scope);
+    for (const auto& each : findings) print_finding(each, reader);
   }
-  return findings.empty() ? 0 : 1;
+  return is_healthy ? 0 : 1;
 }
 
 }  // namespace mk::cmd

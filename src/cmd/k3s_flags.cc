@@ -6,6 +6,7 @@
 
 #include "mk/base/argument.h"
 #include "mk/base/files.h"
+#include "mk/base/finding_reasons.h"
 #include "mk/base/log.h"
 #include "mk/base/real_path.h"
 #include "mk/base/strings.h"
@@ -111,7 +112,7 @@ void report_k3s_inputs(const NodeFlags& flags, const ProblemReporter& problems) 
     // check_protections() reports what is refused.
     if (outcome != K3sInput::Outcome::kNotNeeded && outcome != K3sInput::Outcome::kRefused)
       problems.report(use.name, {"", "K3sInputIgnored", use.message(),
-                                 "systemctl restart mk    # once you have removed it"});
+                                 Advice::next_step(AdviceStep::restart_mk(), "once you have removed it")});
   }
 }
 

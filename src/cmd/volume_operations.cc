@@ -4,6 +4,7 @@
 
 #include "admin.h"
 #include "backup_job.h"
+#include "backup_stream.h"
 #include "json_output.h"
 #include "mk/api/record.h"
 #include "mk/base/terminal_text.h"
@@ -87,7 +88,7 @@ int print_entries(const Result<api::Json>& result, const char* done, bool is_jso
   if (!result.ok()) return fail("backup", result.error());
   int exit_code = 0;
   for (const api::Json& entry : api::list(*result, "items")) {
-    const auto text = [&entry](std::string_view key) { return terminal_text(api::str(entry, key)); };
+    const auto text = [&entry](std::string_view key) { return one_line(api::str(entry, key)); };
     const std::string subject = subject_of_item(entry);
     if (!text("error").empty() || !text("inconsistency").empty()) exit_code = 1;
     if (api::num(entry, "lostCount") != 0) exit_code = 1;

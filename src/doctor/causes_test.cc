@@ -1,39 +1,23 @@
 #include <catch2/catch.hpp>
 #include <random>
 
+#include "cluster_fixture.h"
 #include "mk/base/strings.h"
-#include "mk/doctor/examine.h"
 #include "mk/doctor/target.h"
 #include "mk/pki/certificate.h"
 
 using namespace mk;
 using Catch::Contains;
+using doctor::cluster_of;
 
 namespace {
-
-// Lists by their names, as YAML, in which OLD is a creation an hour ago.
-doctor::Cluster cluster_of(const std::string& lists) {
-  doctor::Cluster out;
-  out.now = *rt::parse_time("2026-01-01T01:00:00Z");
-  const api::Json parsed =
-      api::parse_yaml(replace_all(lists, "OLD", "creationTimestamp: '2026-01-01T00:00:00Z'")).value();
-  for (const auto& [name, objects] : parsed.as_object()) {
-    if (name == "widgets")
-      out.add({"widgets", "widget", "shop.example/v1", "Widget", "widgets",
-               doctor::Collection::Reading::kDiscovered},
-              objects.as_array());
-    else
-      out.add(name, objects.as_array());
-  }
-  return out;
-}
 
 // "cause > consequence > consequence; cause"
 std::string outline(const std::string& lists) {
   std::vector<std::string> out;
-  for (const doctor::Finding& each : doctor::examine(cluster_of(lists))) {
+  for (const Finding& each : doctor::examine(cluster_of(lists))) {
     out.push_back(each.about);
-    for (const doctor::Finding& consequence : each.consequences) out.back() += " > " + consequence.about;
+    for (const Finding& consequence : each.consequences) out.back() += " > " + consequence.about;
   }
   return join(out, "; ");
 }
@@ -79,7 +63,8 @@ TEST_CASE("A controller's failure is a finding unless its object has one", "[doc
 TEST_CASE("A warning is a finding while it repeats on an object that exists", "[doctor]") {
   const auto with = [](const std::string& uid, int count, const std::string& last) {
     return outline(
-        "widgets: [{metadata: {name: w, namespace: a, uid: u}}]\nwarnings: [{involvedObject: {kind: Widget, "
+        "widgets: [{metadata: {name: w, namespace: a, uid: u}}]\nwarnings: [{metadata: {namespace: a}, "
+        "involvedObject: {kind: Widget, "
         "namespace: a, uid: " +
         uid + "}, reason: Jam, count: " + std::to_string(count) +
         ", firstTimestamp: '2026-01-01T00:40:00Z', lastTimestamp: '2026-01-01T00:" + last + ":00Z'}]");
@@ -106,13 +91,13 @@ TEST_CASE("A failed Job of a CronJob is a finding until a later one completes", 
 TEST_CASE("No finalizer is removed from a claim or from the owner of other objects", "[doctor]") {
   const std::string stuck =
       "[{metadata: {name: x, uid: u, finalizers: [a.example/b], deletionTimestamp: '2026-01-01T00:00:00Z'}}]";
-  const auto repairs = [](const std::string& lists) {
-    return doctor::examine(cluster_of(lists)).at(0).repairs;
+  const auto removes = [](const std::string& lists) {
+    return doctor::examine(cluster_of(lists)).at(0).advice.kind == Advice::Kind::kDecision;
   };
-  CHECK(repairs("widgets: " + stuck));
-  CHECK_FALSE(repairs("claims: " + stuck));
+  CHECK(removes("widgets: " + stuck));
+  CHECK_FALSE(removes("claims: " + stuck));
   CHECK_FALSE(
-      repairs("widgets: " + stuck + "\nclaims: [{metadata: {name: c, ownerReferences: [{uid: u}]}}]"));
+      removes("widgets: " + stuck + "\nclaims: [{metadata: {name: c, ownerReferences: [{uid: u}]}}]"));
 }
 
 TEST_CASE("No repair replaces a pod beside a claim that is being deleted", "[doctor]") {
@@ -122,8 +107,9 @@ pods:
 - metadata: {name: db-0, ownerReferences: [{uid: s, controller: true}]}
   status: {containerStatuses: [{state: {waiting: {reason: CrashLoopBackOff}}}]}
 claims: [{metadata: {name: data)";
-  CHECK(doctor::examine(cluster_of(stuck + "}}]")).at(0).repairs);
-  CHECK_THAT(doctor::examine(cluster_of(stuck + ", deletionTimestamp: '2026-01-01T00:59:59Z'}}]")).at(0).cure,
+  CHECK(doctor::examine(cluster_of(stuck + "}}]")).at(0).advice.is_repair());
+  CHECK_THAT(doctor::cure_of(
+                 doctor::examine(cluster_of(stuck + ", deletionTimestamp: '2026-01-01T00:59:59Z'}}]")).at(0)),
              Catch::StartsWith("mk kubectl get pvc"));
 }
 
@@ -141,7 +127,7 @@ claims: {p: {data: {capacityBytes: 100, availableBytes: 0}}})")
   REQUIRE(found.size() == 1);
   CHECK(found[0].about == "node van");
   CHECK_THAT(found[0].what, !Contains("\n"));
-  CHECK(found[0].cure == "mk doctor    # on that machine");
+  CHECK(doctor::cure_of(found[0]) == "mk doctor    # on that machine");
   cluster.diagnoses["till"] = cluster.diagnoses["van"];
   CHECK(doctor::examine(cluster).back().reason == "VolumeFull");
 }
@@ -161,27 +147,10 @@ TEST_CASE("Objects with missing or mistyped fields are examined to the end", "[d
     api::Json lists =
         api::parse_yaml(replace_all(whole, "OLD", "creationTimestamp: '2026-01-01T00:00:00Z'")).value();
     for (auto& list : lists.get_object()) std::ranges::for_each(list.value().get_array(), damage);
-    for (const doctor::Finding& each : doctor::examine(cluster_of(api::to_json(lists))))
-      CHECK_THAT(each.about + each.what + each.cure, !Contains("\n"));
+    for (const Finding& each : doctor::examine(cluster_of(api::to_json(lists))))
+      CHECK_THAT(doctor::shown(each).about + doctor::shown(each).what + doctor::cure_of(each),
+                 !Contains("\n"));
   }
-}
-
-TEST_CASE("Advice fits the way in which mk was started", "[doctor]") {
-  using enum doctor::StartMethod;
-  const auto adapted = [](const char* cure, doctor::StartMethod method) {
-    doctor::Finding finding{"", "", cure};
-    adapt_advice(finding, doctor::parse_start_method(to_string(method), kSystemd));
-    return finding.cure;
-  };
-  const char* rejoin = "systemctl stop mk && mk leave && systemctl start mk    # with a token";
-  CHECK(adapted(rejoin, kSystemd) == rejoin);
-  CHECK(adapted(rejoin, kOpenRc) ==
-        "rc-service mk stop && mk leave && rc-service mk start    # with a token");
-  CHECK(adapted(rejoin, kTerminal) == "mk leave    # stop mk first, and start it afterwards, with a token");
-  CHECK_THAT(adapted(rejoin, kContainer), Catch::StartsWith("mk leave    # stop the container first"));
-  CHECK(adapted("systemctl restart mk", kContainer) == "docker restart CONTAINER");
-  CHECK(adapted("journalctl -u mk -n 50", kUserSystemd) == "journalctl --user -u mk-rootless -n 50");
-  CHECK(adapted("systemctl start mk    # on van", kTerminal) == "# start mk with its usual command, on van");
 }
 
 TEST_CASE("A pending certificate request is shown with its subject, and is not approved", "[doctor]") {
@@ -195,9 +164,9 @@ TEST_CASE("A pending certificate request is shown with its subject, and is not a
                                           request + "}}]")
                               .value()
                               .as_array());
-  const doctor::Finding found = doctor::examine(cluster).at(0);
-  CHECK_THAT(found.what, Contains("for 60m; edge asked for a certificate as admin in the groups ops"));
-  CHECK_THAT(found.cure, Catch::StartsWith("mk kubectl describe csr/r    # "));
+  const Finding found = doctor::examine(cluster).at(0);
+  CHECK_THAT(found.what, Contains(R"(for 60m; edge asked for a certificate as "admin" in the groups "ops")"));
+  CHECK_THAT(doctor::cure_of(found), Catch::StartsWith("mk kubectl describe csr/r    # "));
 }
 
 TEST_CASE("No repair publishes a port that may not be the application's", "[doctor]") {
@@ -212,25 +181,65 @@ pods:
     cluster.diagnoses["van"] = api::parse_yaml("listeners: {p: {reachable: [6379]}}").value();
     return doctor::examine(cluster).at(0);
   };
-  CHECK(with("containers: [{name: web}]").repairs);
-  CHECK_FALSE(with("containers: [{name: web}, {name: cache}]").repairs);
+  CHECK(with("containers: [{name: web}]").advice.kind == Advice::Kind::kDecision);
+  CHECK(with("containers: [{name: web}, {name: cache}]").advice.kind == Advice::Kind::kNextStep);
   for (const std::string more :
        {"initContainers: [{restartPolicy: Always}]", "ephemeralContainers: [{}]", "hostNetwork: true"})
-    CHECK_FALSE(with("containers: [{name: web}], " + more).repairs);
-  const doctor::Finding starting = with("containers: [{ports: [{containerPort: 80}]}]");
-  CHECK_FALSE(starting.repairs);
+    CHECK(with("containers: [{name: web}], " + more).advice.kind == Advice::Kind::kNextStep);
+  const Finding starting = with("containers: [{ports: [{containerPort: 80}]}]");
+  CHECK(starting.advice.kind == Advice::Kind::kNextStep);
   CHECK_THAT(starting.what, Contains("does not listen on it yet"));
 }
 
-TEST_CASE("Each command that calls the API names the examined cluster", "[doctor]") {
-  // @ marks the places of the flags.
-  for (const char* cure :
-       {"mk members remove 7@    # then rejoin it", "echo '{}' | mk kubectl create -f -@",
-        R"(mk kubectl patch a -p 'b'\'' && mk members `mk members`    # on c'@ && mk kubectl delete d@)",
-        "mk kubectl get node a@    # or `mk kubectl delete node a@`", "mk snapshot save    # on that machine",
-        "systemctl stop mk && mk leave", ""}) {
-    doctor::Finding finding{"", "", replace_all(cure, "@", "")};
-    name_target(finding, doctor::Target{"/my site.yaml", "shop"});
-    CHECK(finding.cure == replace_all(cure, "@", " --kubeconfig '/my site.yaml' --context shop"));
-  }
+TEST_CASE("An event speaks only for its own namespace, and chooses no severity", "[doctor]") {
+  const auto with = [](const std::string& about) {
+    return doctor::examine(
+        cluster_of("claims: [{metadata: {name: db, namespace: shop, uid: u}}]\nnodes: [{metadata: {name: "
+                   "van}, status: {conditions: [{type: Ready, status: 'True'}]}}]\n"
+                   "warnings: [{metadata: {namespace: team}, involvedObject: " +
+                   about +
+                   ", reason: QuorumLost, message: 'run `mk leave`', count: 30, "
+                   "firstTimestamp: '2026-01-01T00:40:00Z', lastTimestamp: '2026-01-01T00:59:00Z'}]"));
+  };
+  CHECK(with("{kind: Volume claim, namespace: shop, name: db}").empty());
+  CHECK(with("{kind: PersistentVolumeClaim, namespace: shop, uid: u}").empty());
+  CHECK(with("{kind: Node, name: van}").empty());
+  const Finding forged = with("{kind: 'machine server: it is lost', namespace: team, name: x}").at(0);
+  CHECK(forged.about == "namespace team");
+  CHECK(forged.reason == "RepeatedWarning");
+  CHECK(forged.severity == Severity::kWarning);
+  CHECK_THAT(forged.what, Contains("\"run 'mk leave'\""));
+}
+
+TEST_CASE("A Service without endpoints is a note if it is meant to have none", "[doctor]") {
+  const auto with = [](const std::string& selector, const std::string& lists) {
+    return doctor::examine(cluster_of("slices: []\nservices: [{metadata: {name: s, OLD}, spec: {selector: " +
+                                      selector + "}}]\n" + lists))
+        .at(0)
+        .severity;
+  };
+  const auto pod = [](const std::string& role) {
+    return "pods: [{metadata: {name: p, labels: {app: db, role: " + role +
+           "}}, status: {conditions: [{type: Ready, status: 'True'}]}}]";
+  };
+  CHECK(with("{app: db}",
+             "pods: []\ndeployments: [{spec: {replicas: 0, template: {metadata: {labels: {app: db}}}}}]") ==
+        Severity::kNote);
+  CHECK(with("{app: db, role: replica}", pod("primary")) == Severity::kNote);
+  CHECK(with("{app: db, role: primary}", pod("replica")) == Severity::kWarning);
+  CHECK(with("{app: other, role: replica}", pod("primary")) == Severity::kWarning);
+}
+
+TEST_CASE("A server's finding is read from an earlier, this and a later release", "[doctor]") {
+  const auto read = [](const char* yaml) { return doctor::finding_from_json(api::parse_yaml(yaml).value()); };
+  Finding earlier = read("{about: machine a, reason: DiskFull, what: w, cure: 'mk backup now    # later'}");
+  CHECK(earlier.severity == Severity::kCritical);
+  doctor::name_target(earlier, {"/site.yaml"});
+  CHECK(doctor::cure_of(earlier) == "mk backup now --kubeconfig /site.yaml    # later");
+  const Finding later =
+      read("{about: a, reason: New, severity: note, what: w, cure: 'rm x    # on b, if c', decision: true}");
+  CHECK(later.shown_reason() == "New");
+  CHECK(later.severity == Severity::kNote);
+  CHECK(later.advice.kind == Advice::Kind::kDecision);
+  CHECK(doctor::finding_from_json(doctor::findings_json({later}).at(0)) == later);
 }

@@ -27,8 +27,8 @@ Explanation explain_unknown_class(const Cluster& cluster, std::string_view name)
   api::Json copy = model.as_value().parse();
   api::set(copy, "metadata", api::JsonObject{{"name", api::text(name)}});
   api::set(copy, "reclaimPolicy", "Retain");  // the missing class may have been meant to keep the data
-  out.advice = repair(
-      "echo " + shell_word(api::to_json(copy)) + " | mk kubectl create -f -",
+  out.advice = decide(
+      AdviceStep::on_cluster("printf %s {} | mk kubectl create -f -", {api::to_json(copy)}),
       "only if no driver or PersistentVolume will bring that class: creates it like the default class");
   return out;
 }
@@ -68,7 +68,8 @@ std::optional<Explanation> explain_static_volumes(const Cluster& cluster, Claim 
     const auto holder = volume.spec().claim_ref();
     if (volume.status().phase() == corev1::PersistentVolumePhase::kReleased &&
         holder.ns() == claim.metadata().ns() && holder.name() == claim.metadata().name())
-      advice = repair(kubectl("patch", each) + R"( -p '{"spec":{"claimRef":{"uid":null}}}')",
+      advice = decide(patch(each, {patch_operation("test", "/spec/claimRef/uid", api::text(holder.uid())),
+                                   api::JsonObject{{"op", "remove"}, {"path", "/spec/claimRef/uid"}}}),
                       "if that data belongs to the new claim: binds the volume to it");
   }
   if (mismatches.empty()) return std::nullopt;
@@ -83,7 +84,9 @@ Explanation explain_unbound(const Cluster& cluster, const Events& warnings, cons
   if (is_static || !storage)
     if (auto found = explain_static_volumes(cluster, object)) return *found;
   if (spec.selector())
-    if (auto found = explain_static_volumes(cluster, object); found && found->advice.repairs) return *found;
+    if (auto found = explain_static_volumes(cluster, object);
+        found && found->advice.kind == Advice::Kind::kDecision)
+      return *found;
   if (is_static)
     return {"no PersistentVolume suits it, and none is provisioned for it", inspect("mk kubectl get pv")};
   if (!storage && cluster.has("classes")) {
@@ -95,7 +98,7 @@ Explanation explain_unbound(const Cluster& cluster, const Events& warnings, cons
     return explain_unknown_class(cluster, spec.storage_class_name());
   }
   if (const auto event = warnings.newest(object))
-    return {"its provisioner reports: " + reason(event.message()), describe(object)};
+    return {"its provisioner reports " + quoted_text(event.message()), describe(object)};
   return {fmt::format("its provisioner {} has not created a volume", storage.provisioner()),
           describe(object)};
 }
@@ -116,19 +119,23 @@ void examine_usage(const Cluster& cluster, const Object& claim, const api::Json&
   if (!lacks_inodes &&
       (capacity <= 0 || available < 0 || available > std::min<std::int64_t>(capacity / 50, 64 << 20)))
     return;
-  Explanation why{lacks_inodes ? "its volume is full: it has no free inode"
-                               : fmt::format("its volume is full: {} KiB of {} MiB are free", available >> 10,
-                                             capacity >> 20),
-                  inspect("mk kubectl describe pv " + shell_word(Claim(claim).spec().volume_name()),
-                          "shows where the data is")};
+  Explanation why{
+      lacks_inodes
+          ? "its volume is full: it has no free inode"
+          : fmt::format("its volume is full: {} KiB of {} MiB are free", available >> 10, capacity >> 20),
+      inspect(AdviceStep::on_cluster("mk kubectl describe pv {}", {Claim(claim).spec().volume_name()}),
+              "shows where the data is")};
   const auto size = Claim(claim).spec().resources().requests()["storage"];
   const StorageClass storage(cluster.find("classes", "", Claim(claim).spec().storage_class_name()));
+  const auto granted = Claim(claim).status().capacity()["storage"];
+  const bool is_growing = size && granted && *granted < *size;
+  if (is_growing) why.what += ", and its expansion to " + size->str() + " has not finished";
   // A volume that is larger than its claim is a directory on a full disk.
-  if (size && capacity <= size->value() && storage.allow_volume_expansion().is_true())
+  if (size && !is_growing && capacity <= size->value() && storage.allow_volume_expansion().is_true())
     why.advice =
         replace_value(cluster, claim,
                       {{"/requests/storage"}, api::text(size->str()), api::text((*size + *size).str())},
-                      "doubles its size")
+                      proven("doubles its size"))
             .value_or(why.advice);
   report.add(finding_about(cluster, claim, "VolumeFull", std::move(why)));
 }

@@ -11,7 +11,7 @@ namespace {
 
 // Kubernetes validates service account tokens with this leeway.
 constexpr std::int64_t kClockSkewMax = 60;
-constexpr const char* kClockCure = "timedatectl set-ntp true";
+constexpr const char* kSetClock = "timedatectl set-ntp true";
 
 // How far the node's clock was ahead of the server's at its last heartbeat. The server stamps managedFields.
 std::int64_t skew_of_lease(const Cluster& cluster, const api::Json& lease) {
@@ -40,17 +40,17 @@ Findings examine_clocks(const Cluster& cluster) {
     const std::int64_t skew = skew_of_lease(cluster, lease);
     if (std::abs(skew) <= kClockSkewMax) continue;
     out.push_back(
-        {"node " + std::string(api::str(lease, "metadata.name")),
+        {"node " + std::string(api::str(lease, "metadata.name")), "ClockSkew",
          fmt::format("its clock is {} {} that of its server, so tokens and certificates may be refused",
                      api::human_duration(std::abs(skew)), skew > 0 ? "ahead of" : "behind"),
-         std::string(kClockCure) + "    # on both machines", "ClockSkew"});
+         inspect_on("both machines", kSetClock)});
   }
   if (const std::int64_t ahead = newest_object_ahead(cluster); ahead > kClockSkewMax)
-    out.push_back({"cluster",
+    out.push_back({"cluster", "ClockBehind",
                    fmt::format("objects were created {} in the future: this machine's clock is behind, or a "
                                "server's clock was ahead",
                                api::human_duration(ahead)),
-                   kClockCure, "ClockBehind"});
+                   inspect(AdviceStep::on_machine(kSetClock))});
   return out;
 }
 

@@ -91,7 +91,8 @@ void Cluster::add(const Collection& collection, api::JsonArray items) {
     if (!collection.kind.empty()) {
       api::set(item, "apiVersion", api::text(collection.api_version));
       api::set(item, "kind", api::text(collection.kind));
-      api::erase(item, "metadata.managedFields");
+      // Those of a ConfigMap tell when it has changed.
+      if (collection.name != "configmaps") api::erase(item, "metadata.managedFields");
     }
     const api::Object& object = objects.emplace_back(SharedBytes(api::to_json(std::exchange(item, nullptr))));
     if (collection.label.empty()) continue;
@@ -152,7 +153,7 @@ std::string Cluster::subject_of(const api::Object& object) const {
   return subject_text(collection_of(object).label, object.ns(), object.name());
 }
 
-Reference Cluster::reference_to(const api::Object& object) const {
+Finding::Reference Cluster::reference_to(const api::Object& object) const {
   const Collection& from = collection_of(object);
   return {from.api_version, from.kind, from.resource, std::string(object.ns()), std::string(object.name())};
 }
@@ -161,6 +162,15 @@ std::string_view Cluster::detail(const std::string& path) const {
   if (const auto found = details.find(path); found != details.end()) return found->second;
   wanted_.insert(path);
   return "";
+}
+
+const api::Json& Cluster::parsed_detail(const std::string& path) const {
+  static const api::Json kNull;
+  const std::string_view text = detail(path);
+  if (text.empty()) return kNull;
+  const auto [place, is_new] = parsed_details_.try_emplace(path);
+  if (is_new) place->second = api::parse_json(text).value_or(nullptr);
+  return place->second;
 }
 
 }  // namespace mk::doctor

@@ -4,25 +4,32 @@
 
 namespace mk::doctor {
 
+Advice reset_advice() {
+  return decide(
+      AdviceStep::on_machine("mk server --cluster-reset"),
+      "with mk stopped, on a server with an intact store, and only if the others are lost or damaged");
+}
+
 Findings machine_findings(const Cluster& cluster) {
   Findings out;
   // The command, the server and its node may all have examined one machine.
   std::set<std::string> seen, texts;
   for (const api::Json& each : items(cluster, "health")) {
-    const auto field = [&each](const char* name) { return std::string(api::str(each, name)); };
-    texts.insert(field("what"));
-    if (seen.insert(field("about") + field("what")).second)
-      out.push_back({field("about"), field("what"), field("cure"), field("reason")});
+    Finding finding = finding_from_json(each);
+    texts.insert(finding.what);
+    if (seen.insert(finding.about + finding.what).second) out.push_back(std::move(finding));
   }
   // A node speaks only about itself, and gives no command. A rule reports its network check.
-  constexpr std::size_t kOfNodeMax = 32;
+  constexpr std::size_t kOfNodeMax = 32, kTextMax = 1500;
   for (const auto& [node, diagnosis] : cluster.diagnoses)
     for (const api::Json& each : std::views::take(api::list(diagnosis, "problems"), kOfNodeMax)) {
       const std::string about(api::str(each, "about")), what(api::str(each, "what")),
           why(api::str(each, "reason"));
       if (!texts.contains(what) && about != "node " + node && why != kReconcileFailed)
-        out.push_back({"node " + node, about.empty() ? what : about + ": " + what,
-                       "mk doctor    # on that machine", why});
+        out.push_back(
+            finding_with_reported_reason("node " + node, why, "OtherProblem",
+                                         excerpt(about.empty() ? what : about + ": " + what, kTextMax),
+                                         inspect_on("that machine", "mk doctor")));
     }
   return out;
 }
@@ -39,21 +46,21 @@ Findings examine_control_plane(const Cluster& cluster) {
     if (api::flag(server, "countsForQuorum", true)) ++working;
   }
   if (voters > 0 && 2 * reachable <= voters) {
-    out.push_back({"cluster",
+    out.push_back({"cluster", "QuorumLost",
                    "only " + std::to_string(reachable) + " of " + std::to_string(voters) +
                        " servers can be reached, and writes need more than half",
-                   kQuorumCure, "QuorumLost"});
+                   reset_advice()});
   } else if (voters > 0 && 2 * working <= voters) {
-    out.push_back({"cluster",
+    out.push_back({"cluster", "QuorumUnhealthy",
                    "only " + std::to_string(working) + " of " + std::to_string(voters) +
                        " servers can store writes, and writes need more than half",
-                   "mk members    # and repair the servers that it marks", "QuorumUnhealthy"});
+                   inspect("mk members", "repair the servers that it marks")});
   } else if (voters == 2) {
-    out.push_back({"cluster", kTwoServers, "mk members", "TwoServers"});
+    out.push_back({"cluster", "TwoServers", kTwoServers, inspect("mk members")});
   }
   if (!cluster.failure.empty())
-    out.push_back({"cluster", "no objects were examined: " + reason(cluster.failure),
-                   "journalctl -u mk -n 50    # on a server", "APIUnavailable"});
+    out.push_back({"cluster", "APIUnavailable", "no objects were examined: " + excerpt(cluster.failure),
+                   inspect(AdviceStep::show_log()).on("a server")});
   return out;
 }
 

@@ -10,10 +10,10 @@ void examine_corefile(const Cluster& cluster, const Events& /*warnings*/, Report
   if (!service || !corev1::Service(service).spec().selector().empty()) return;
   for (const Object& map : cluster.all("corefiles"))
     for (const compat::K3sUse& each : compat::k3s_uses_without_effect(map))
-      report.add({"configmap " + map.key().str(), "it has no effect: " + std::string(each.input->advice),
-                  kubectl_in(map.ns(), "get configmap coredns -o yaml") +
-                      "    # delete it once its directives are moved",
-                  "K3sInputIgnored"});
+      report.add({"configmap " + map.key().str(), "K3sInputIgnored",
+                  "it has no effect: " + std::string(each.input->advice),
+                  inspect(kubectl_in(map.ns(), "get configmap coredns -o yaml"),
+                          "delete it once its directives are moved")});
 }
 
 }  // namespace mk::doctor

@@ -19,16 +19,15 @@ bool may_hold_data(const Object& object, const std::set<std::string_view>& owner
 
 Explanation explain_finalizer(const Object& object, const std::set<std::string_view>& owners) {
   const std::string_view finalizer = api::metadata_of(object).finalizers().front();
-  Explanation out{fmt::format("finalizer {} blocks the deletion", finalizer),
+  Explanation out{fmt::format("finalizer {} blocks the deletion", excerpt(finalizer)),
                   inspect(kubectl("get -o yaml", object))};
   if (may_hold_data(object, owners) || contains(finalizer, "kubernetes.io/") ||
       contains(finalizer, "mk.io/") || !contains(finalizer, "."))
     return out;
-  const api::JsonArray patch{
-      api::JsonObject{{"op", "test"}, {"path", "/metadata/finalizers/0"}, {"value", api::text(finalizer)}},
-      api::JsonObject{{"op", "remove"}, {"path", "/metadata/finalizers/0"}}};
-  out.advice = repair(
-      kubectl("patch", object) + " --type json -p " + shell_word(api::to_json(patch)),
+  api::JsonArray operations{patch_operation("test", "/metadata/finalizers/0", api::text(finalizer)),
+                            api::JsonObject{{"op", "remove"}, {"path", "/metadata/finalizers/0"}}};
+  out.advice = decide(
+      patch(object, std::move(operations)),
       "only if the controller of that finalizer is gone for good: deletes the object without its cleanup");
   return out;
 }
@@ -47,8 +46,9 @@ void examine_deletion(const Cluster& cluster, const Object& object, const std::s
   if (!users.empty())
     why = {fmt::format("pod {} still uses it, and its data may be deleted as soon as that pod is",
                        listing(users)),
-           inspect("mk kubectl describe pv " +
-                       shell_word(api::view_of<corev1::PersistentVolumeClaim>(object).spec().volume_name()),
+           inspect(AdviceStep::on_cluster(
+                       "mk kubectl describe pv {}",
+                       {api::view_of<corev1::PersistentVolumeClaim>(object).spec().volume_name()}),
                    "its reclaim policy must be Retain if you need the data")};
   why.what = fmt::format("it has been terminating{}; {}", for_how_long(overdue(cluster, object)), why.what);
   report.add(finding_about(cluster, object, "Terminating", std::move(why)), suspects);
@@ -59,11 +59,11 @@ void examine_namespace(const Cluster& cluster, const Object& ns, Suspects suspec
   std::string why = "it still contains objects";
   for (const auto condition : corev1::Namespace(ns).status().conditions()) {
     if (condition.status().text() != "True") continue;
-    why = reason(condition.message());
+    why = quoted_text(condition.message());
     if (condition.type().text() == "NamespaceDeletionDiscoveryFailure")
       for (const Object& each : cluster.all("apiservices")) suspects.push_back({cluster.subject_of(each)});
   }
-  if (!report.add_consequence({cluster.subject_of(ns), what, "", "Terminating"}, suspects))
+  if (!report.add_consequence({cluster.subject_of(ns), "Terminating", what}, suspects))
     report.add(finding_about(cluster, ns, "Terminating", {what + ": " + why, describe(ns)}));
 }
 

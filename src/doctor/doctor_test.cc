@@ -1,7 +1,7 @@
 #include <catch2/catch.hpp>
 
+#include "cluster_fixture.h"
 #include "mk/base/strings.h"
-#include "mk/doctor/examine.h"
 #include "mk/pki/certificate.h"
 
 using namespace mk;
@@ -9,7 +9,7 @@ using namespace mk;
 namespace {
 
 // Lists by their names, as YAML; now is 2026-01-01T01:00:00Z.
-std::vector<doctor::Finding> examine(const std::string& lists) {
+std::vector<Finding> examine(const std::string& lists) {
   doctor::Cluster cluster;
   cluster.now = *rt::parse_time("2026-01-01T01:00:00Z");
   const api::Json parsed = api::parse_yaml(lists).value();
@@ -21,7 +21,8 @@ std::vector<doctor::Finding> examine(const std::string& lists) {
 std::string only(const std::string& lists) {
   const auto found = examine(lists);
   if (found.size() != 1) return std::to_string(found.size()) + " findings";
-  return found[0].about + ": " + found[0].what + " -> " + found[0].cure;
+  return doctor::shown(found[0]).about + ": " + doctor::shown(found[0]).what + " -> " +
+         doctor::cure_of(found[0]);
 }
 
 std::string pod(const std::string& name, const std::string& status, const std::string& owner = "") {
@@ -57,7 +58,8 @@ TEST_CASE("A node that is silent, broken, full or cordoned is told of", "[doctor
   CHECK(examine("nodes: [{metadata: {name: van}, " + silent).at(1).reason == "EvictionsSuspended");
   CHECK(only(R"(nodes: [{metadata: {name: van}, status: {conditions: [{type: Ready, status: "True"}]},
       spec: {taints: [{key: node.kubernetes.io/out-of-service, effect: NoExecute}]}}])")
-            .ends_with("mk kubectl taint node van node.kubernetes.io/out-of-service-"));
+            .find("mk kubectl taint node van node.kubernetes.io/out-of-service-    # if") !=
+        std::string::npos);
   CHECK(only("nodes: [{metadata: {name: van}, "
              "spec: {taints: [{key: node.kubernetes.io/unreachable, effect: NoExecute}]}, " +
              silent) ==
@@ -65,7 +67,7 @@ TEST_CASE("A node that is silent, broken, full or cordoned is told of", "[doctor
         "systemctl status mk    # on that machine");
   CHECK(only(R"(nodes: [{metadata: {name: van}, status: {conditions:
       [{type: Ready, status: "False", message: no runtime.}, {type: DiskPressure, status: "True"}]}}])") ==
-        "node van: it is not ready: no runtime -> journalctl -u mk -n 50    # on that machine");
+        "node van: it is not ready: \"no runtime\" -> journalctl -u mk -n 50    # on that machine");
   CHECK(examine(R"(nodes: [{metadata: {name: van}, spec: {unschedulable: true}, status: {conditions:
       [{type: Ready, status: "True"}, {type: DiskPressure, status: "True"}]}}])")
             .size() == 2);
@@ -83,9 +85,9 @@ TEST_CASE("The conditions that mk adds to a node are reported with their whole m
           "{type: PodNetworkProblem, status: 'True', message: 'no DNS; to admit the traffic, run: nft x'}") ==
       "node van: no DNS -> mk doctor    # on that machine, for the command that admits the traffic");
   CHECK(with(R"({type: LimitsIgnored, status: 'True', message: "a\nnode b: c"})") ==
-        "node van: a node b: c -> mk check    # on that machine");
+        "node van: a -> mk check    # on that machine");
   CHECK_THAT(with("{type: NetworkUnavailable, status: 'True', message: no BGP}"),
-             Catch::Contains("reports: no BGP"));
+             Catch::Contains("reports \"no BGP\""));
   CHECK(with("{type: PodNetworkProblem, status: Unknown}") == "0 findings");
 }
 
@@ -113,11 +115,11 @@ TEST_CASE("Servers with other flags than the leader are told of", "[doctor]") {
 TEST_CASE("A pod that cannot start says why in one sentence", "[doctor]") {
   CHECK(only("pods:\n" + pod("a", R"({phase: Pending, conditions:
       [{type: PodScheduled, status: "False", message: "0/1 nodes are available: 1 Insufficient cpu."}]})")) ==
-        "pod shop/a: it cannot be scheduled: 0/1 nodes are available: 1 Insufficient cpu -> mk kubectl "
+        "pod shop/a: it cannot be scheduled: \"0/1 nodes are available: 1 Insufficient cpu\" -> mk kubectl "
         "describe -n shop pod/a");
   CHECK(only("pods:\n" + pod("a", R"({phase: Pending, containerStatuses: [{name: web, image: "shop:v2",
       state: {waiting: {reason: ImagePullBackOff, message: "not found\nmore"}}}]})")) ==
-        "pod shop/a: cannot pull image shop:v2: not found -> mk kubectl describe -n shop pod/a");
+        "pod shop/a: cannot pull image shop:v2: \"not found\" -> mk kubectl describe -n shop pod/a");
   CHECK(only("pods:\n" + pod("a", R"({phase: Running, containerStatuses: [{name: web,
       state: {waiting: {reason: CrashLoopBackOff}}, lastState: {terminated: {exitCode: 3}}}]})")) ==
         "pod shop/a: container web keeps crashing, last with exit code 3 -> mk kubectl logs --previous "
@@ -125,10 +127,11 @@ TEST_CASE("A pod that cannot start says why in one sentence", "[doctor]") {
   CHECK(only("pods:\n" + pod("a", R"({phase: Running, containerStatuses: [{name: web,
       state: {waiting: {reason: CrashLoopBackOff}}, lastState: {terminated: {reason: OOMKilled, exitCode: 137}}}]})"))
             .find("ran out of memory; the container has no limit") != std::string::npos);
-  CHECK(only("pods:\n" + pod("a", R"({phase: Pending, containerStatuses: [{name: web,
+  CHECK(
+      only("pods:\n" + pod("a", R"({phase: Pending, containerStatuses: [{name: web,
       state: {waiting: {reason: CreateContainerConfigError, message: 'configmap "x" not found'}}}]})")) ==
-        "pod shop/a: container web does not start: configmap \"x\" not found -> mk kubectl describe -n shop "
-        "pod/a");
+      "pod shop/a: container web does not start: \"configmap 'x' not found\" -> mk kubectl describe -n shop "
+      "pod/a");
   // It has only just begun.
   CHECK(examine("pods:\n" + pod("a", R"({phase: Running, containerStatuses: [{name: web, ready: false,
       state: {running: {startedAt: "2026-01-01T00:59:30Z"}}}]})"))
@@ -142,7 +145,7 @@ TEST_CASE("A pod that waits for a device, or for its sandbox for long, is report
                 "}}]}}]");
   };
   const std::string found =
-      "pod shop/a: container web does not start: why -> mk kubectl describe -n shop pod/a";
+      "pod shop/a: container web does not start: \"why\" -> mk kubectl describe -n shop pod/a";
   CHECK(waiting("00:59:30", "{reason: DeviceUnavailable, message: why}") == found);
   CHECK(waiting("00:50:00", "{reason: ContainerCreating, message: why}") == found);
   CHECK(waiting("00:59:30", "{reason: ContainerCreating, message: why}") == "0 findings");
@@ -155,7 +158,7 @@ TEST_CASE("The same trouble of a workload's pods is told once", "[doctor]") {
   const auto found =
       examine("pods:\n" + pod("a", status, "web") + pod("b", status, "web") + pod("c", status, "worker"));
   REQUIRE(found.size() == 2);
-  CHECK(found[0].about == "pod shop/a and 1 like it");
+  CHECK(doctor::shown(found[0]).about == "pod shop/a and 1 like it");
   CHECK(found[1].about == "pod shop/c");
 }
 
@@ -194,7 +197,7 @@ TEST_CASE("A failed pull is reported by its cause", "[doctor]") {
              pod("a", R"({phase: Pending, containerStatuses: [{name: web, image: "web:1", state: {waiting:
       {reason: ImagePullBackOff, message: 'Back-off pulling image "web:1": ErrImagePull: failed to pull image "web:1":
        pull docker.io/library/web:1: no such tag'}}}]})")) ==
-        "pod shop/a: cannot pull image web:1: no such tag -> mk kubectl describe -n shop pod/a");
+        "pod shop/a: cannot pull image web:1: \"no such tag\" -> mk kubectl describe -n shop pod/a");
 }
 
 TEST_CASE("The findings of the ready gateways are reported once", "[doctor]") {
@@ -262,7 +265,7 @@ TEST_CASE("An autoscaler that has been without its metric for a while is reporte
         reason + ", lastTransitionTime: '2026-01-01T" + since + "Z'}]}}]");
   };
   CHECK(with_condition("FailedGetExternalMetric", "00:50:00") ==
-        "autoscaler shop/web: the autoscaler cannot work: no metric -> mk kubectl describe -n shop "
+        "autoscaler shop/web: the autoscaler cannot work: \"no metric\" -> mk kubectl describe -n shop "
         "horizontalpodautoscaler/web");
   CHECK(with_condition("FailedGetExternalMetric", "00:59:50") == "0 findings");
   CHECK(with_condition("ScalingDisabled", "00:50:00") == "0 findings");
@@ -272,7 +275,7 @@ TEST_CASE("Two servers and a lost quorum are reported", "[doctor]") {
   const std::string first = "servers: [{role: leader, reachable: true}, ";
   CHECK(examine(first + "{role: learner, reachable: true}]").empty());
   CHECK(examine(first + "{role: voter, reachable: true}]").at(0).reason == "TwoServers");
-  CHECK_THAT(examine(first + "{role: voter, reachable: false}]").at(0).cure,
+  CHECK_THAT(doctor::cure_of(examine(first + "{role: voter, reachable: false}]").at(0)),
              Catch::Contains("--cluster-reset"));
 }
 
@@ -304,7 +307,7 @@ ingresses: [{metadata: {name: a, namespace: shop}, spec: {ingressClassName: mk, 
   CHECK(examine(R"(httproutes: [{status: {parents: [{conditions:
       [{type: ResolvedRefs, status: "False", reason: BackendNotFound, message: no web}]}]}}])")
             .at(0)
-            .summary() == "BackendNotFound: no web");
+            .summary() == "BackendNotFound: \"no web\"");
 }
 
 TEST_CASE("Longhorn's driver deployer is reported until it has the kubelet's directory", "[doctor]") {

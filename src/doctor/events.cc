@@ -15,6 +15,12 @@ std::int64_t count_of(corev1::Event event) {
   return std::max<std::int64_t>({1, event.count(), event.series().count()});
 }
 
+bool may_speak_for(corev1::Event event, std::string_view ns) {
+  const std::string_view own = event.metadata().ns();
+  return event.involved_object().ns() == ns &&
+         (own == ns || (ns.empty() && (own == "default" || own == "kube-system")));
+}
+
 corev1::Event Events::newest(const Object& about, std::string_view reason, std::string_view text,
                              std::string_view container) const {
   if (by_uid_.empty())
@@ -24,8 +30,7 @@ corev1::Event Events::newest(const Object& about, std::string_view reason, std::
   corev1::Event out;
   if (found == by_uid_.end()) return out;
   for (const corev1::Event each : found->second) {
-    // A tenant can write events with any uid, but only in its own namespace.
-    if (each.involved_object().ns() != about.ns() || !contains(each.message(), text)) continue;
+    if (!may_speak_for(each, about.ns()) || !contains(each.message(), text)) continue;
     if (!reason.empty() && each.reason() != reason) continue;
     if (!container.empty() && between(each.involved_object().field_path(), "{", "}") != container) continue;
     if (!out || last_seen(each) >= last_seen(out)) out = each;

@@ -11,6 +11,10 @@ std::string_view first_seen(corev1::Event event);
 std::string_view last_seen(corev1::Event event);
 std::int64_t count_of(corev1::Event event);
 
+// Whoever may write an event chooses what it is about. So it counts only for its own namespace, and those of
+// `default` and `kube-system` also for objects without a namespace.
+bool may_speak_for(corev1::Event event, std::string_view ns);
+
 // The events of one collection, by the object that they are about. It asks for them at its first use.
 class Events {
  public:

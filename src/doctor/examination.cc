@@ -66,7 +66,7 @@ std::vector<Collection> other_kinds(const api::Json& discovery) {
 Result<void> take_list(Cluster& cluster, const Collection& collection, const std::string& body) {
   MK_ASSIGN(api::Json list, api::parse_json(body));
   if (collection.name == "health")
-    cluster.start_method = parse_start_method(api::str(list, "startMethod"), cluster.start_method);
+    cluster.start_method = parse_start_method(api::str(list, "startMethod")).value_or(cluster.start_method);
   if (!api::str(list, "metadata.continue").empty())
     cluster.unchecked.push_back(
         fmt::format("{} after the first {}", collection.name, kObjectsOfOtherKindMax));
@@ -117,7 +117,7 @@ rt::Task<Result<void>> Examination::read_list(Collection collection) {
 rt::Task<> Examination::read_optional_list(Collection collection) {
   const auto done = co_await read_list(collection);
   if (!done.ok())
-    cluster_->unchecked.push_back(fmt::format("{} ({})", collection.name, reason(done.error().message())));
+    cluster_->unchecked.push_back(fmt::format("{} ({})", collection.name, excerpt(done.error().message())));
 }
 
 rt::Task<> Examination::read_other_kinds() {
@@ -139,7 +139,7 @@ rt::Task<> Examination::read_node(std::string name, std::map<std::string, Names>
   const auto body = co_await get_briefly("/api/v1/nodes/" + url_encode(name) + "/proxy/diagnosis", kAsJson);
   std::string why = "its answer is malformed";
   if (!body.ok()) {
-    why = body.error().is(Reason::kNotFound) ? "it runs an earlier release" : reason(body.error().message());
+    why = body.error().is(Reason::kNotFound) ? "it runs an earlier release" : excerpt(body.error().message());
   } else if (auto parsed = api::parse_json(std::string_view(*body).substr(0, kDiagnosisMax)); parsed.ok()) {
     cluster_->diagnoses[name] = std::move(*parsed);
     co_return;

@@ -88,6 +88,11 @@ Replicas replicas_of(const Object& workload) {
   return {};
 }
 
+bool is_oversized(const Object& object) {
+  constexpr std::size_t kExplainedBytesMax = 128 << 10;
+  return object.bytes().size() > kExplainedBytesMax;
+}
+
 bool is_ready(corev1::Pod pod) {
   return api::is_true(pod.status().conditions(), corev1::PodConditionType::kReady);
 }
@@ -155,9 +160,11 @@ Names names_in(const Cluster& cluster, std::string_view collection, std::string_
 std::string listing(const Names& names) {
   constexpr std::size_t kShown = 6;
   if (names.empty()) return "none";
-  if (names.size() <= kShown) return fmt::format("{}", fmt::join(names, ", "));
-  return fmt::format("{} and {} more", fmt::join(names.begin(), std::next(names.begin(), kShown), ", "),
-                     names.size() - kShown);
+  std::vector<std::string> shown;
+  for (auto each = names.begin(); each != names.end() && shown.size() < kShown; ++each)
+    shown.push_back(excerpt(*each));
+  return join(shown, ", ") +
+         (names.size() > kShown ? fmt::format(" and {} more", names.size() - kShown) : "");
 }
 
 std::string_view intended_name(std::string_view mistyped, const Names& names) {
@@ -179,7 +186,7 @@ std::string what_exists_instead(const Cluster& cluster, std::string_view collect
   if (!cluster.has(collection)) return "";
   const Names here = names_in(cluster, collection, ns);
   if (const auto meant = intended_name(name, here); !meant.empty())
-    return fmt::format(", but {} does", meant);
+    return fmt::format(", but {} does", excerpt(meant));
   Names elsewhere;
   for (const Object& other : cluster.all("namespaces"))
     if (cluster.find(collection, other.name(), name)) elsewhere.emplace(other.name());

@@ -27,6 +27,9 @@ struct Replicas {
 };
 Replicas replicas_of(const Object& workload);
 
+// Explaining an object compares its lists with each other, so a very large one gets only its symptom.
+bool is_oversized(const Object& object);
+
 bool is_ready(corev1::Pod pod);
 corev1::Container container_of(corev1::Pod pod, std::string_view name);
 Names claims_of(corev1::Pod pod);

@@ -1,7 +1,7 @@
 #include <fmt/format.h>
 
 #include "mk/base/strings.h"
-#include "mk/base/utf8.h"
+
 #include "pod_causes.h"
 #include "rules.h"
 
@@ -16,10 +16,10 @@ void examine_helm_charts(const Cluster& cluster, const Events& warnings, Report&
       if (!api::condition_holds(chart.json(), "Failed")) continue;
       const api::Json& failed = *api::find_condition(chart.json(), "Failed");
       if (age_of(cluster, api::str(failed, "lastTransitionTime")) <= kPatience) continue;
-      Explanation why{reason(api::str(failed, "message")), describe(chart)};
+      Explanation why{quoted_text(api::str(failed, "message")), describe(chart)};
       const std::string_view cause = api::str(failed, "reason");
       const Object& job = cluster.find("jobs", chart.ns(), api::str(chart.json(), "status.jobName"));
-      if (job && report.add_consequence({cluster.subject_of(chart), why.what, "", std::string(cause)},
+      if (job && report.add_consequence(finding_about(cluster, chart, "HelmFailed", why, cause),
                                         {{cluster.subject_of(job)}}))
         continue;
       for (const Object& pod : cluster.in_namespace("pods", chart.ns())) {
@@ -29,10 +29,10 @@ void examine_helm_charts(const Cluster& cluster, const Events& warnings, Report&
         const PodCase examined{cluster, warnings, warnings, pod, containers.front()};
         const std::string_view line = telling_log_line(examined);
         if (line.starts_with("Error: "))
-          why = {"Helm fails: " + reason(to_valid_utf8(line.substr(7))), inspect(kubectl("logs", job))};
+          why = {"Helm fails", inspect(kubectl("logs", job)), "its log says " + quoted_text(line.substr(7))};
         break;
       }
-      report.add(finding_about(cluster, chart, cause, std::move(why)));
+      report.add(finding_about(cluster, chart, "HelmFailed", std::move(why), cause));
     }
   }
 }

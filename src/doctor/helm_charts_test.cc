@@ -1,6 +1,6 @@
 #include <catch2/catch.hpp>
 
-#include "mk/doctor/examine.h"
+#include "cluster_fixture.h"
 
 using namespace mk;
 
@@ -22,10 +22,10 @@ TEST_CASE("A chart whose removal fails is reported with Helm's error", "[doctor]
               items(R"({metadata: {name: p, namespace: web, ownerReferences: [{uid: u, controller: true}]},
       status: {phase: Succeeded, containerStatuses: [{name: helm}]}})"));
   REQUIRE(doctor::examine(cluster).size() == 1);
-  CHECK(doctor::examine(cluster)[0].what == "not removed");
+  CHECK(doctor::examine(cluster)[0].what == "\"not removed\"");
   for (const std::string& path : cluster.take_wanted())
     cluster.details[path] = "+ helm uninstall shop\nError: the hook failed\n+ true\n";
-  const doctor::Finding finding = doctor::examine(cluster).at(0);
-  CHECK(finding.what == "Helm fails: the hook failed");
-  CHECK(finding.cure == "mk kubectl logs -n web job/j");
+  const Finding finding = doctor::examine(cluster).at(0);
+  CHECK(doctor::shown(finding).what == "Helm fails; its log says \"the hook failed\"");
+  CHECK(doctor::cure_of(finding) == "mk kubectl logs -n web job/j");
 }

@@ -29,9 +29,10 @@ std::vector<Backend> backends_of(api::networkingv1::Ingress ingress) {
 }
 
 std::optional<Explanation> backend_problem(const Cluster& cluster, const Object& ingress, Backend backend) {
-  const corev1::Service service(cluster.find("services", ingress.ns(), backend.name()));
+  const Object& found = cluster.find("services", ingress.ns(), backend.name());
+  const corev1::Service service(found);
   if (!service) return explain_missing(cluster, ingress, "services", backend.name(), {"/service/name"});
-  if (service.spec().type() == corev1::ServiceType::kExternalName) return std::nullopt;
+  if (service.spec().type() == corev1::ServiceType::kExternalName || is_oversized(found)) return std::nullopt;
   const auto wanted = backend.port();
   std::set<std::int64_t> ports;
   for (const auto port : service.spec().ports()) {
@@ -48,7 +49,7 @@ std::optional<Explanation> backend_problem(const Cluster& cluster, const Object&
   const api::JsonObject corrected{{"name", api::text(backend.name())},
                                   {"port", api::JsonObject{{"number", *ports.begin()}}}};
   out.advice = replace_value(cluster, ingress, {{"/service"}, backend.as_value().parse(), corrected},
-                             "if clients may reach that port: uses it")
+                             conditional("if clients may reach that port: uses it"))
                    .value_or(out.advice);
   return out;
 }
@@ -107,9 +108,9 @@ void report_closed_hosts(const Json& ingress, Findings& out) {
     const std::string value = to_lower(trim(entry(ingress, "metadata.annotations", key)));
     if (value.empty() || value == "false" || value == "off" || value == "none") continue;
     if (std::ranges::any_of(ignored, [&key](std::string_view each) { return trim(each) == key; })) continue;
-    out.push_back({about("ingress", ingress),
+    out.push_back({about("ingress", ingress), "ProtectionNotEnforced",
                    "mk cannot enforce the annotation " + key + ", so all Ingresses of its hosts answer 403",
-                   "mk kubectl describe " + argument_of(ingress, "ingress"), "ProtectionNotEnforced"});
+                   inspect(kubectl("describe", "ingress", ingress))});
   }
 }
 
@@ -133,7 +134,7 @@ std::string address_problem(const Cluster& cluster, const Json& ingress) {
            "nginx-class";
   if (name != "mk" && name != "traefik" && cluster.has("ingressclasses") &&
       !cluster.find("ingressclasses", "", name))
-    return fmt::format("the Ingress has no address, and the IngressClass {} does not exist{}", name,
+    return fmt::format("the Ingress has no address, and the IngressClass {} does not exist{}", excerpt(name),
                        what_exists_instead(cluster, "ingressclasses", "", name));
   const auto is_gateway = [](const Json& slice) {
     return api::str(slice, "metadata.namespace") == api::kGatewayNamespace && has_ready_endpoint(slice) &&
@@ -151,7 +152,7 @@ std::string missing_parent(const Cluster& cluster, const Json& route) {
     const auto name = api::str(parent, "name"),
                ns = api::str(parent, "namespace", api::str(route, "metadata.namespace"));
     if (api::str(parent, "kind") == "Gateway" && cluster.has(kGateways) && !cluster.find(kGateways, ns, name))
-      return fmt::format(": the Gateway {} does not exist{}", name,
+      return fmt::format(": the Gateway {} does not exist{}", excerpt(name),
                          what_exists_instead(cluster, kGateways, ns, name));
   }
   return "";
@@ -159,20 +160,48 @@ std::string missing_parent(const Cluster& cluster, const Json& route) {
 
 Findings examine_routes(const Cluster& cluster) {
   Findings out;
-  for (const Json& route : items(cluster, "httproutes")) {
-    const std::string describe = "mk kubectl describe " + argument_of(route, "httproute");
+  for (const Object& object : cluster.all("httproutes")) {
+    const Json& route = object.json();
     const auto& parents = api::list(route, "status.parents");
-    if (parents.empty() && seconds_since(cluster, route, "metadata.creationTimestamp") > kPatience)
-      out.push_back({about("httproute", route),
-                     "no Gateway has accepted the route" + missing_parent(cluster, route), describe});
+    if (parents.empty() && age_of(cluster, object) > kPatience)
+      out.push_back(finding_about(
+          cluster, object, "NotServed",
+          {"no Gateway has accepted the route" + missing_parent(cluster, route), describe(object)}));
     for (const Json& parent : parents)
       for (const Json& condition : api::list(parent, "conditions"))
         if (const auto type = api::str(condition, "type");
             (type == "Accepted" || type == "ResolvedRefs") && api::str(condition, "status") == "False")
-          out.push_back({about("httproute", route), reason(api::str(condition, "message")), describe,
-                         std::string(api::str(condition, "reason"))});
+          out.push_back(finding_about(cluster, object, "NotServed",
+                                      {quoted_text(api::str(condition, "message")), describe(object)},
+                                      api::str(condition, "reason")));
   }
   return out;
+}
+
+// A node writes the entry, so it can name only an object of a kind that a gateway reads.
+std::optional<Finding> read_gateway_finding(const Json& entry) {
+  constexpr std::size_t kMessageMax = 600;
+  const Json object = api::JsonObject{{"metadata", entry}};
+  const std::string kind = to_lower(api::str(entry, "kind")), name = name_of(object);
+  const bool is_of_gateway = kind.ends_with("class") || !api::str(entry, "namespace").empty();
+  if (!is_of_gateway ||
+      (kind + name).find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-./") != std::string::npos)
+    return std::nullopt;
+  Finding out = finding_with_reported_reason(about(kind, object), api::str(entry, "reason"), "NotServed",
+                                             excerpt(api::str(entry, "message"), kMessageMax),
+                                             inspect(kubectl("describe", kind, object)));
+  out.severity = Severity::kWarning;
+  return out;
+}
+
+// A gateway remembers a failed request until a later one succeeds.
+bool has_regained_endpoints(const Cluster& cluster, const Finding& failure) {
+  const Object& ingress = cluster.find_subject(failure.about);
+  if (!ingress || !failure.what.ends_with(": it has no ready endpoint")) return false;
+  const std::string_view service = between(failure.what, "the Service ", ":");
+  return std::ranges::any_of(cluster.in_namespace("slices", ingress.ns()), [service](const Object& slice) {
+    return slice.label("kubernetes.io/service-name") == service && has_ready_endpoint(slice.json());
+  });
 }
 
 // What the gateways report themselves, without the references and conditions that the other rules have
@@ -186,14 +215,13 @@ Findings gateway_findings(const Cluster& cluster, const Report& report) {
     const auto list = api::parse_json(entry(slice, "metadata.annotations", "mk.io/gateway-findings"));
     if (!list.ok() || !list->is_array()) continue;
     for (const Json& each : list->get_array()) {
-      const Json object = api::JsonObject{{"metadata", each}};
-      const std::string kind = to_lower(api::str(each, "kind")), message(api::str(each, "message"));
-      Finding finding{about(kind, object), message, "mk kubectl describe " + argument_of(object, kind),
-                      std::string(api::str(each, "reason"))};
+      auto finding = read_gateway_finding(each);
+      if (!finding || has_regained_endpoints(cluster, *finding)) continue;
+      const std::string& why = finding->shown_reason();
       const bool is_repeated =
-          finding.reason == "BrokenReference" || (finding.reason == "NotServed" && kind == "httproute");
-      if (is_repeated && report.mentions(finding.about)) continue;
-      if (seen.emplace(finding.about, message).second) out.push_back(std::move(finding));
+          why == "BrokenReference" || (why == "NotServed" && finding->about.starts_with("httproute "));
+      if (is_repeated && report.mentions(finding->about)) continue;
+      if (seen.emplace(finding->about, finding->what).second) out.push_back(std::move(*finding));
     }
   }
   return out;
@@ -204,7 +232,7 @@ Advice class_advice(const Cluster& cluster, const Object& ingress) {
   if (!cluster.find("ingressclasses", "", "mk") || cluster.find("ingressclasses", "", name))
     return describe(ingress);
   return replace_value(cluster, ingress, {{"/ingressClassName"}, api::text(name), "mk"},
-                       "if all clients of the gateway of mk may reach it: publishes it there")
+                       conditional("if all clients of the gateway of mk may reach it: publishes it there"))
       .value_or(describe(ingress));
 }
 
@@ -217,15 +245,22 @@ Findings examine_ingresses(const Cluster& cluster, const Events& warnings) {
   std::set<std::string> certificates;
   for (const Json& secret : items(cluster, "certificates")) certificates.insert(name_of(secret));
   const auto issued = acme_hosts(cluster);
+  ExplanationAllowance allowance;
   for (const Object& object : cluster.all("ingresses")) {
     const Json& ingress = object.json();
     const auto ns = object.ns();
     std::set<std::string_view> seen;
     for (const Backend backend : backends_of(object))
-      if (out.size() < kExplainedMax && seen.insert(backend.json()).second)
-        if (auto why = backend_problem(cluster, object, backend))
-          out.push_back(finding_about(cluster, object, "", std::move(*why)));
-    std::set<std::string> problems;
+      if (allowance.covers(object) && seen.insert(backend.json()).second)
+        if (auto why = backend_problem(cluster, object, backend)) {
+          allowance.spend(object);
+          out.push_back(finding_about(cluster, object, "BrokenReference", std::move(*why)));
+        }
+    std::set<std::string> told;
+    const auto tell = [&](const FindingReason& reason, const std::string& what) {
+      if (told.insert(what).second)
+        out.push_back(finding_about(cluster, object, reason, {what, describe(object)}));
+    };
     if (api::str(ingress, "spec.ingressClassName") == "mk") {  // other controllers have other rules
       report_closed_hosts(ingress, out);
       const auto order = warnings.newest(object, "CertificateFailed");
@@ -233,18 +268,16 @@ Findings examine_ingresses(const Cluster& cluster, const Events& warnings) {
         if (const std::string name(api::str(tls, "secretName"));
             !name.empty() && cluster.has("certificates") &&
             !certificates.contains(std::string(ns) + "/" + name) && !covers_hosts(issued, tls))
-          problems.insert(order ? reason(order.message())
-                                : "the TLS Secret " + name +
-                                      " does not exist, or its type is not kubernetes.io/tls");
+          order ? tell("CertificateFailed", quoted_text(order.message()))
+                : tell("BrokenReference", "the TLS Secret " + excerpt(name) +
+                                              " does not exist, or its type is not kubernetes.io/tls");
       if (const Json* service = shadowing_service(web_balancers, ingress))
-        problems.insert("the LoadBalancer Service " + name_of(*service) +
-                        " takes port 80 or 443 at the same address");
+        tell("PortUnavailable",
+             "the LoadBalancer Service " + name_of(*service) + " takes port 80 or 443 at the same address");
     }
     if (std::string what = address_problem(cluster, ingress); !what.empty())
-      out.push_back(finding_about(cluster, object, "", {std::move(what), class_advice(cluster, object)}));
-    for (const std::string& problem : problems)
       out.push_back(
-          {about("ingress", ingress), problem, "mk kubectl describe " + argument_of(ingress, "ingress")});
+          finding_about(cluster, object, "NotServed", {std::move(what), class_advice(cluster, object)}));
   }
   return out;
 }
@@ -260,7 +293,7 @@ void examine_routing(const Cluster& cluster, const Events& warnings, Report& rep
     report.add(std::move(each), suspects);
   }
   for (const Object& ingress : cluster.all("ingresses"))
-    report.add_consequence({cluster.subject_of(ingress), "its requests to that Service fail", ""},
+    report.add_consequence({cluster.subject_of(ingress), "Affected", "its requests to that Service fail"},
                            backend_suspects(ingress));
 }
 

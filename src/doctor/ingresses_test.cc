@@ -14,7 +14,7 @@ std::string diagnosis(const std::string& lists) {
   const api::Json parsed = api::parse_yaml(lists).value();
   for (const auto& [name, objects] : parsed.as_object()) cluster.add(name, objects.as_array());
   std::string out;
-  for (const doctor::Finding& each : doctor::examine(cluster)) out += each.about + ": " + each.what + "\n";
+  for (const Finding& each : doctor::examine(cluster)) out += each.about + ": " + each.what + "\n";
   return out;
 }
 
@@ -52,7 +52,27 @@ TEST_CASE("A condition of an HTTPRoute that a gateway reports too is shown once"
         R"([{"kind": "HTTPRoute", "namespace": "shop", "name": "a", "message": "told", "reason": ")" +
         reason + "\"}]");
   };
-  CHECK(diagnosis(route + finding("NotServed")) == "httproute shop/a: no listener\n");
+  CHECK(diagnosis(route + finding("NotServed")) == "httproute shop/a: \"no listener\"\n");
   CHECK(diagnosis(route + finding("BackendFailed")) ==
-        "httproute shop/a: no listener\nhttproute shop/a: told\n");
+        "httproute shop/a: \"no listener\"\nhttproute shop/a: told\n");
+}
+
+TEST_CASE("A request that found no endpoint is forgotten once the Service has one", "[doctor]") {
+  const auto with = [](const std::string& ready) {
+    std::string slices = with_gateway(
+        R"([{"kind": "Ingress", "namespace": "shop", "name": "a", "reason": "BackendFailed", "message": "the Service web: it has no ready endpoint"}])");
+    slices.insert(slices.rfind(']'),
+                  ", {metadata: {namespace: shop, labels: {kubernetes.io/service-name: web}}, endpoints: "
+                  "[{conditions: {ready: " +
+                      ready + "}}]}");
+    return diagnosis(with_ingress("spec: {ingressClassName: mk}") + slices);
+  };
+  CHECK_THAT(with("false"), Contains("no ready endpoint"));
+  CHECK(with("true").empty());
+}
+
+TEST_CASE("A gateway's list cannot speak for a machine", "[doctor]") {
+  for (const char* subject :
+       {R"("kind": "Node", "name": "a")", R"("kind": "machine a: lost", "namespace": "b", "name": "c")"})
+    CHECK(diagnosis(with_gateway(std::string("[{") + subject + "}]")).empty());
 }

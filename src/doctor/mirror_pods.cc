@@ -103,9 +103,10 @@ Findings examine_mirror_pods(const Cluster& cluster) {
       const std::string subject = fmt::format("volume claim {}/{}", pod.ns(), claim),
                         stranded = user.stranded();
       const std::string what = stranded.empty() ? user.without_failover() : stranded;
-      if (!what.empty() && reported.emplace(subject, stranded.empty()).second)
-        out.push_back({subject, what, kubectl("get -o yaml", workload_of(cluster, pod)),
-                       stranded.empty() ? "MirrorNoFailover" : "MirrorPodStranded"});
+      if (what.empty() || !reported.emplace(subject, stranded.empty()).second) continue;
+      const Advice advice = inspect(kubectl("get -o yaml", workload_of(cluster, pod)));
+      out.push_back(stranded.empty() ? Finding(subject, "MirrorNoFailover", what, advice)
+                                     : Finding(subject, "MirrorPodStranded", what, advice));
     }
   }
   return out;

@@ -41,7 +41,7 @@ struct Site {
             "', volumes: [{persistentVolumeClaim: {claimName: data}}, {persistentVolumeClaim: {claimName: " +
             second_claim + "}}]}}");
     std::string out;
-    for (const doctor::Finding& each : doctor::examine(cluster))
+    for (const Finding& each : doctor::examine(cluster))
       if (each.reason.starts_with("Mirror")) out += each.summary();
     return out;
   }

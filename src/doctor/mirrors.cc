@@ -37,30 +37,30 @@ class MirrorExamination {
       return unavailable(other, best);
     if (other.is_current() && other.node == record_.primary && !ready_.contains(other.node))
       return Finding{
-          "volume claim " + claim_,
+          subject(), "MirrorDegraded",
           fmt::format(
               "it is still in use on node {}, which is not Ready. Node {} takes over when that machine "
               "is off, or when its pods have been evicted",
               other.node, best.node),
-          "mk doctor    # on " + other.node, "MirrorDegraded"};
+          inspect_on(other.node, "mk doctor")};
     if (other.node.empty())
       return degraded(best, "no other Ready node has DRBD and suits its pods",
-                      "mk check    # on another node");
-    if (!why.empty()) return degraded(best, why, cure_for(other));
+                      inspect_on("another node", "mk check"));
+    if (!why.empty()) return degraded(best, why, advice_for(other));
     // The advice for another problem could write to the damaged copy.
     if (record_.differs()) return difference();
     for (const Copy* copy : {&best, &other})
       if (!copy->report.problem.empty())
         return Finding{
-            "volume claim " + claim_,
-            fmt::format("its copy on node {} has a problem: {}", copy->node, reason(copy->report.problem)),
-            "journalctl -u mk -n 50    # on " + copy->node, "MirrorProblem"};
+            subject(), "MirrorProblem",
+            fmt::format("its copy on node {} has a problem: {}", copy->node, excerpt(copy->report.problem)),
+            inspect(AdviceStep::show_log()).on(copy->node)};
     if (other.is_needed() && best.report.disk == Disk::kConsistent && other.report.disk != Disk::kUpToDate)
-      return Finding{"volume claim " + claim_,
+      return Finding{subject(), "MirrorUnavailable",
                      fmt::format("its pods wait until the copies on nodes {} and {} have connected; TCP port "
                                  "{} must be open between them",
                                  best.node, other.node, record_.port()),
-                     "mk volume list", "MirrorUnavailable"};
+                     inspect("mk volume list")};
     if (other.is_current()) return std::nullopt;
     return degraded(
         best,
@@ -68,10 +68,15 @@ class MirrorExamination {
             ? fmt::format("the copy on node {} has caught up by {} %", other.node, other.report.percent)
             : fmt::format("the copy on node {} has not reached it yet; TCP port {} must be open between them",
                           other.node, record_.port()),
-        "mk volume list");
+        inspect("mk volume list"));
   }
 
  private:
+  std::string subject() const { return "volume claim " + claim_; }
+  AdviceStep recover(std::string_view node) const {
+    return AdviceStep::on_cluster("mk volume recover {} {}", {claim_, node});
+  }
+
   // Why the copy cannot be used or cannot catch up; "" if nothing is known.
   std::string trouble(const Copy& copy) const {
     if (!ready_.contains(copy.node)) return fmt::format("node {} is not Ready", copy.node);
@@ -83,28 +88,26 @@ class MirrorExamination {
     if (copy.report.problem.empty() ||
         (copy.is_current() && copy.report.disk != Disk::kFailed && copy.report.disk != Disk::kMissing))
       return "";
-    return fmt::format("the copy on node {} has a problem: {}", copy.node, reason(copy.report.problem));
+    return fmt::format("the copy on node {} has a problem: {}", copy.node, excerpt(copy.report.problem));
   }
 
-  std::string cure_for(const Copy& troubled) const {
+  Advice advice_for(const Copy& troubled) const {
     const auto found = ready_.find(troubled.node);
-    const char* command = found == ready_.end() ? "systemctl start mk"
-                          : found->second       ? "journalctl -u mk -n 50"
-                                                : "mk check";
-    return fmt::format("{}    # on {}", command, troubled.node);
+    return inspect(found == ready_.end() ? AdviceStep::start_mk()
+                   : found->second       ? AdviceStep::show_log()
+                                         : AdviceStep::on_machine("mk check"))
+        .on(troubled.node);
   }
 
   Finding later_peer(const Copy& waiting) const {
     const std::string& later = waiting.details.later_peer.node;
     return {
-        "volume claim " + claim_,
+        subject(), "MirrorUnavailable",
         fmt::format(
             "its pods wait, because node {} reports a copy on node {} that the restored record lacks, and "
             "that may be newer",
             waiting.node, later),
-        fmt::format("mk volume recover {} {}    # puts that copy back into the record", shell_word(claim_),
-                    later),
-        "MirrorUnavailable"};
+        decide(recover(later), "puts that copy back into the record")};
   }
 
   // The choice of a copy replaces data, so it is not offered as a command.
@@ -114,8 +117,8 @@ class MirrorExamination {
     for (const Copy& copy : record_.copies)
       if (!copy.report.problem.empty())
         problems += fmt::format(". Afterwards, see to the copy on node {}: {}", copy.node,
-                                reason(copy.report.problem));
-    return {"volume claim " + claim_,
+                                excerpt(copy.report.problem));
+    return {subject(), "MirrorDiffers",
             fmt::format(
                 "its copies on nodes {} and {} differ in {} KiB, and {}{}", record_.copies[0].node,
                 record_.copies[1].node, last.blocks * api::mirror::kBlockBytes >> 10,
@@ -127,21 +130,21 @@ class MirrorExamination {
                                                           : "The volume neither moves nor fails over",
                                   claim_),
                 problems),
-            "mk volume list", "MirrorDiffers"};
+            inspect("mk volume list")};
   }
 
-  Finding degraded(const Copy& best, const std::string& why, std::string cure) const {
-    return {"volume claim " + claim_,
+  Finding degraded(const Copy& best, const std::string& why, Advice advice) const {
+    return {subject(), "MirrorDegraded",
             fmt::format("only its copy on node {} is current, and {}{}", best.node, why,
                         best.report.problem.empty()
                             ? ""
-                            : ". The current copy has a problem: " + reason(best.report.problem)),
-            std::move(cure), "MirrorDegraded"};
+                            : ". The current copy has a problem: " + excerpt(best.report.problem)),
+            std::move(advice)};
   }
 
   Finding unavailable(const Copy& lost, const Copy& left) const {
-    Finding out{"volume claim " + claim_, fmt::format("its pods wait, because {}", trouble(lost)),
-                cure_for(lost), "MirrorUnavailable"};
+    Finding out{subject(), "MirrorUnavailable", fmt::format("its pods wait, because {}", trouble(lost)),
+                advice_for(lost)};
     // The copy of a node that only lacks DRBD is not lost.
     if (ready_.contains(lost.node) && !ready_.at(lost.node) && !api::volume::is_withheld(volume_, lost.node))
       return out;
@@ -152,11 +155,10 @@ class MirrorExamination {
           : left.is_current()
               ? fmt::format(". The copy on node {} has not been compared with it since it was last attached",
                             left.node)
-              : fmt::format(". The copy on node {} is outdated since {}", left.node, reason(left.since));
-      out.cure = fmt::format(
-          "mk volume recover {} {}    # only if the copy on node {} is lost for good; it says what would be "
-          "lost",
-          shell_word(claim_), left.node, lost.node);
+              : fmt::format(". The copy on node {} is outdated since {}", left.node, excerpt(left.since));
+      out.advice = Advice::decision(
+          {recover(left.node)},
+          fmt::format("only if the copy on node {} is lost for good; it says what would be lost", lost.node));
     } else if (has_backup_) {
       out.what += fmt::format(
           ". If both copies are lost, delete the Nodes of machines that are gone, and run `mk backup restore "
@@ -189,12 +191,12 @@ Findings examine_mirrors(const Cluster& cluster) {
     const auto record = api::mirror::parse_record(text);
     const auto found =
         record ? MirrorExamination(volume, *record, ready).finding()
-               : Finding{about("volume", volume),
+               : Finding{about("volume", volume), "MirrorProblem",
                          api::mirror::header_of(text).is_later()
                              ? "a later release of mk has written its annotation mk.io/mirror, so this "
                                "release neither mounts it nor backs it up; upgrade all nodes"
                              : "its annotation mk.io/mirror is malformed, so its nodes do nothing with it",
-                         "mk kubectl get -o yaml " + argument_of(volume, "pv"), "MirrorProblem"};
+                         inspect(kubectl("get -o yaml", "pv", volume))};
     if (found) out.push_back(*found);
   }
   return out;

@@ -1,7 +1,7 @@
 #include <catch2/catch.hpp>
 
+#include "cluster_fixture.h"
 #include "mk/api/mirror.h"
-#include "mk/doctor/examine.h"
 
 using namespace mk;
 using api::mirror::Disk;
@@ -26,8 +26,8 @@ std::string findings_of(const api::mirror::Record& record, const std::string& no
   cluster.add("volumes", api::JsonArray(1, api::mirror::with_record(volume, record).json()));
   cluster.add("nodes", api::parse_yaml("[" + mirror_node("b") + ", " + node_a + "]").value().as_array());
   std::string out;
-  for (const doctor::Finding& each : doctor::examine(cluster))
-    if (each.about == "volume claim shop/data") out += each.summary() + " -> " + each.cure;
+  for (const Finding& each : doctor::examine(cluster))
+    if (each.about == "volume claim shop/data") out += each.summary() + " -> " + doctor::cure_of(each);
   return out;
 }
 

@@ -18,11 +18,12 @@ Finding not_ready(const Cluster& cluster, const Json& node) {
       ready == nullptr ? "" : for_how_long(seconds_since(cluster, *ready, "lastTransitionTime"));
   // "Unknown": nothing has been heard from it.
   if (ready == nullptr || api::str(*ready, "status") == "Unknown")
-    return {about("node", node),
+    return {about("node", node), "NotReady",
             "no heartbeat received" + since + ": the node is down or cannot reach the servers",
-            "systemctl status mk    # on that machine", "NotReady"};
-  return {about("node", node), "it is not ready" + since + ": " + reason(api::str(*ready, "message")),
-          "journalctl -u mk -n 50    # on that machine", "NotReady"};
+            inspect(AdviceStep::show_status()).on("that machine")};
+  return {about("node", node), "NotReady",
+          "it is not ready" + since + ": " + quoted_text(api::str(*ready, "message")),
+          inspect(AdviceStep::show_log()).on("that machine")};
 }
 
 constexpr std::string_view kOutOfService = "node.kubernetes.io/out-of-service";
@@ -47,9 +48,7 @@ std::string message_if_true(const Json& node, std::string_view type) {
   constexpr std::size_t kLongest = 1500;
   if (!api::condition_holds(node, type)) return "";
   const std::string_view message = api::str(*api::find_condition(node, type), "message");
-  return message.empty()              ? std::string(type)
-         : message.size() <= kLongest ? std::string(message)
-                                      : reason(message);
+  return excerpt(message.empty() ? type : message, kLongest);
 }
 
 // Only the node's own machine shows the command that the message may end with.
@@ -62,67 +61,69 @@ void report_network_problem(const Cluster& cluster, const Json& node, const std:
   };
   if (std::ranges::any_of(items(cluster, "health"), is_same)) return;
   const std::size_t mark = message.find(api::kRemedyMark);
-  out.push_back({subject, message.substr(0, mark),
-                 mark == std::string::npos
-                     ? "mk doctor --network    # after you removed the cause"
-                     : "mk doctor    # on that machine, for the command that admits the traffic",
-                 std::string(why)});
+  out.push_back(finding_with_reported_reason(
+      subject, why, "PodUnreachable", message.substr(0, mark),
+      mark == std::string::npos
+          ? inspect("mk doctor --network", "after you removed the cause")
+          : inspect_on("that machine", "mk doctor", "for the command that admits the traffic")));
 }
 
 }  // namespace
 
 Findings unapplied_protections(const std::string& machine, std::string_view lines) {
-  constexpr std::size_t kFindingsMax = 64;
+  constexpr std::size_t kFindingsMax = 64, kLineMax = 1500;
   Findings out;
   for (const auto line : split(lines, '\n'))
     if (!line.empty() && out.size() < kFindingsMax)
-      out.push_back({machine, std::string(line),
-                     "systemctl restart mk    # on that machine, after you changed the setting"});
+      out.push_back({machine, "ProtectionNotApplied", excerpt(line, kLineMax),
+                     inspect(AdviceStep::restart_mk(), "after you changed the setting").on("that machine")});
   return out;
 }
 
 Findings examine_nodes(const Cluster& cluster) {
   Findings out;
   for (const Json& node : items(cluster, "nodes")) {
+    const std::string name = name_of(node), subject = about("node", node);
     const Json* unapplied = api::object(node, "metadata.annotations").if_contains(api::kUnappliedProtections);
     if (unapplied != nullptr && unapplied->is_string())
-      for (Finding& each : unapplied_protections(about("node", node), unapplied->get_string()))
+      for (Finding& each : unapplied_protections(subject, unapplied->get_string()))
         out.push_back(std::move(each));
     if (!api::condition_holds(node, "Ready")) {
       out.push_back(not_ready(cluster, node));
       if (keeps_its_pods(cluster, node))
-        out.push_back(
-            {about("node", node), "its pods are not replaced, because too many nodes are unreachable",
-             fmt::format(
-                 "mk kubectl taint node {} {}=nodeshutdown:NoExecute    # only if that machine is off",
-                 argument_of(node), kOutOfService),
-             "EvictionsSuspended"});
+        out.push_back({subject, "EvictionsSuspended",
+                       "its pods are not replaced, because too many nodes are unreachable",
+                       decide(AdviceStep::on_cluster("mk kubectl taint node {} {}=nodeshutdown:NoExecute",
+                                                     {name, kOutOfService}),
+                              "only if that machine is off")});
       continue;  // the rest is as old as its last word
     }
+    // A node stays Ready for a while after it was switched off.
     if (has_no_execute_taint(node, kOutOfService))
-      out.push_back({about("node", node), "it is Ready, but the taint out-of-service keeps all pods off it",
-                     fmt::format("mk kubectl taint node {} {}-", argument_of(node), kOutOfService),
-                     "OutOfService", true});
+      out.push_back({subject, "OutOfService",
+                     "it is Ready, but the taint out-of-service keeps all pods off it",
+                     decide(AdviceStep::on_cluster("mk kubectl taint node {} {}-", {name, kOutOfService}),
+                            "if that machine is back in service")});
     if (api::condition_holds(node, "DiskPressure"))
-      out.push_back({about("node", node), "its disk is nearly full: pods are evicted and images removed",
-                     "df -h /var/lib/mk    # on that machine", "DiskPressure"});
+      out.push_back({subject, "DiskPressure", "its disk is nearly full: pods are evicted and images removed",
+                     inspect_on("that machine", "df -h /var/lib/mk")});
     if (api::condition_holds(node, "MemoryPressure"))
-      out.push_back({about("node", node), "it is low on memory: pods are evicted",
-                     "mk kubectl top pods -A --sort-by=memory", "MemoryPressure"});
+      out.push_back({subject, "MemoryPressure", "it is low on memory: pods are evicted",
+                     inspect("mk kubectl top pods -A --sort-by=memory")});
+    const Advice described = inspect(AdviceStep::on_cluster("mk kubectl describe node {}", {name}));
     if (api::condition_holds(node, "PIDPressure"))
-      out.push_back({about("node", node), "it is low on process IDs: pods are evicted",
-                     "mk kubectl describe node " + argument_of(node), "PIDPressure"});
+      out.push_back({subject, "PIDPressure", "it is low on process IDs: pods are evicted", described});
     if (const auto message = message_if_true(node, api::kPodNetworkProblem); !message.empty())
       report_network_problem(cluster, node, message, out);
     if (const auto message = message_if_true(node, "NetworkUnavailable"); !message.empty())
-      out.push_back({about("node", node), "its network plugin reports: " + reason(message),
-                     "mk kubectl describe node " + argument_of(node), "NetworkUnavailable"});
-    if (const auto message = message_if_true(node, api::kLimitsIgnored); !message.empty())
       out.push_back(
-          {about("node", node), message, "mk check    # on that machine", std::string(api::kLimitsIgnored)});
+          {subject, "NetworkUnavailable", "its network plugin reports " + quoted_text(message), described});
+    if (const auto message = message_if_true(node, api::kLimitsIgnored); !message.empty())
+      out.push_back({subject, "LimitsIgnored", message, inspect_on("that machine", "mk check")});
     if (api::flag(node, "spec.unschedulable"))
-      out.push_back({about("node", node), "it is cordoned, so no new pods are scheduled on it",
-                     "mk kubectl uncordon " + argument_of(node), "SchedulingDisabled", true});
+      out.push_back(
+          {subject, "SchedulingDisabled", "it is cordoned, so no new pods are scheduled on it",
+           decide(AdviceStep::on_cluster("mk kubectl uncordon {}", {name}), "if its maintenance has ended")});
   }
   return out;
 }

@@ -35,8 +35,11 @@ Explanation explain_unschedulable(const PodCase& pod, std::string_view message);
 
 // The most telling of the container's last lines; "" until the log has been read.
 std::string_view telling_log_line(const PodCase& pod);
-// That line as `; its log says "..."`, with the settings that bear on
-// it.
+// That line as the output. `what` is empty, or "; " and the setting that bears on the line.
 Explanation quote_log(const PodCase& pod);
+
+// These are empty, or "; " and a cause of the errors that a program reports about a connection or a password.
+std::string egress_policy_behind(const PodCase& pod, bool is_of_dns);
+std::string secret_behind(const PodCase& pod);
 
 }  // namespace mk::doctor

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "mk/base/strings.h"
-#include "mk/base/utf8.h"
+
 #include "pod_causes.h"
 #include "rules.h"
 
@@ -71,11 +71,18 @@ std::string setting_behind(const PodCase& pod, std::string_view line) {
             service.metadata().name());
   if (has_any(line, {"bad address", "no such host", "not resolve", "can't resolve", "service not known",
                      "enotfound", "nxdomain", "host not found", "unknownhost"}) &&
-      pod.cluster.has("services"))
-    return why_unresolved(pod, line);
+      pod.cluster.has("services")) {
+    const std::string policy = egress_policy_behind(pod, true);
+    return policy.empty() ? why_unresolved(pod, line) : policy;
+  }
+  if (has_any(line, {"timed out", "timeout", "connection refused", "unreachable", "no route to host"}))
+    if (std::string policy = egress_policy_behind(pod, false); !policy.empty()) return policy;
+  if (has_any(line,
+              {"password", "authenticat", "unauthorized", "access denied", "credential", "invalid token"}))
+    if (std::string secret = secret_behind(pod); !secret.empty()) return secret;
   if (has_any(line, {"operation not permitted"}) && !own.capabilities().drop().empty())
     return "; the container drops the capabilities " +
-           reason(join(api::to_strings(own.capabilities().drop()), ", "));
+           excerpt(join(api::to_strings(own.capabilities().drop()), ", "));
   if (contains(line, "/serviceaccount/") && pod.pod().spec().automount_service_account_token().is_false())
     return "; the pod sets automountServiceAccountToken to false";
   if (has_any(line, {"is a directory"}))
@@ -96,7 +103,7 @@ Explanation explain_out_of_memory(const PodCase& pod) {
                          api::text(limit->str()),
                          api::text((*limit + *limit).str()),
                          pod.status.name()},
-                        "unless the program leaks memory: doubles the limit")
+                        conditional("unless the program leaks memory: doubles the limit"))
               .value_or(describe(pod.object))};
 }
 
@@ -112,19 +119,19 @@ Explanation quote_log(const PodCase& pod) {
   // Between two runs, the log is that of the last one.
   const bool has_exited = !pod.status.state().running() && !api::has_ended(pod.pod());
   const std::string_view line = telling_log_line(pod);
-  Explanation out{"", inspect(fmt::format("mk kubectl logs {}-c {} -n {} {}", has_exited ? "--previous " : "",
-                                          shell_word(pod.status.name()), pod.object.ns(),
-                                          shell_word(pod.object.name())))};
+  Explanation out{
+      "", inspect(AdviceStep::on_cluster(has_exited ? "mk kubectl logs --previous" : "mk kubectl logs")
+                      .with("-c {} -n {} {}", {pod.status.name(), pod.object.ns(), pod.object.name()}))};
   if (line.empty()) return out;
-  const std::string quoted = reason(to_valid_utf8(line));
-  out.what = fmt::format("; its log says \"{}\"{}", quoted, setting_behind(pod, quoted));
+  out.output = "its log says " + quoted_text(line);
+  out.what = setting_behind(pod, excerpt(line));
   // A pod chooses its log, so no permission is derived from it.
   const std::string account =
       fmt::format("system:serviceaccount:{}:{}", pod.object.ns(), pod.pod().spec().service_account_name());
   if (has_any(line, {"forbidden"}) && contains(line, account)) {
     out.what += fmt::format("; no role gives the ServiceAccount {} that permission",
                             pod.pod().spec().service_account_name());
-    out.advice = inspect(kubectl_in(pod.object.ns(), "auth can-i --list") + " --as " + shell_word(account));
+    out.advice = inspect(kubectl_in(pod.object.ns(), "auth can-i --list").with("--as {}", {account}));
   }
   return out;
 }
@@ -136,14 +143,14 @@ Explanation explain_exit(const PodCase& pod) {
   if (ended.reason() != "OOMKilled")
     if (auto probe = explain_probe_kill(pod, ended)) return *probe;
   if (const auto hook = pod.warnings.newest(pod.object, "FailedPostStartHook", "", pod.status.name()))
-    return {fmt::format("{} is killed after each start: {}", pod.name(), reason(hook.message())),
-            describe(pod.object)};
+    return {pod.name() + " is killed after each start, because its postStart hook fails",
+            describe(pod.object), "the kubelet says " + quoted_text(hook.message())};
   const bool repeats = !api::has_ended(pod.pod());
   const std::string symptom = pod.name() + (repeats ? " keeps crashing" : " has failed");
   Explanation out = ended.reason() == "OOMKilled" ? explain_out_of_memory(pod) : quote_log(pod);
   if (const auto other = pod.warnings.newest(pod.object, "ImageArchitectureMismatch");
-      other && has_any(out.what, {"exec format error"}))
-    return {pod.name() + " cannot run: " + reason(other.message()),
+      other && has_any(out.what + out.output, {"exec format error"}))
+    return {pod.name() + " cannot run: " + quoted_text(other.message()),
             inspect("mk kubectl get nodes -L kubernetes.io/arch")};
   if (ended.reason() == "OOMKilled" || !ended)
     out.what = symptom + out.what;

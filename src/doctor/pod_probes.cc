@@ -12,10 +12,10 @@ api::IntOrString port_of(corev1::Probe probe) {
 }
 
 std::string probe_text(corev1::Probe probe) {
-  if (probe.exec()) return reason(join(api::to_strings(probe.exec().command()), " "));
+  if (probe.exec()) return excerpt(join(api::to_strings(probe.exec().command()), " "));
   if (probe.grpc()) return fmt::format("gRPC at port {}", probe.grpc().port());
   const auto port = port_of(probe);
-  return fmt::format("{} at port {}", probe.http_get() ? "GET " + reason(probe.http_get().path()) : "TCP",
+  return fmt::format("{} at port {}", probe.http_get() ? "GET " + excerpt(probe.http_get().path()) : "TCP",
                      port.integer() ? std::to_string(*port.integer()) : std::string(port.string()));
 }
 
@@ -23,10 +23,26 @@ std::optional<Advice> allow_slow_start(const PodCase& pod, corev1::Probe livenes
   api::Json startup = liveness.as_value().parse();
   api::set(startup, "failureThreshold", 300 / std::clamp<std::int64_t>(liveness.period_seconds(), 1, 100));
   if (api::is_sidecar(pod.container())) return std::nullopt;
-  const api::JsonObject container{{"name", api::text(pod.status.name())},
-                                  {"startupProbe", std::move(startup)}};
-  return merge_into_pod_spec(pod.cluster, pod.object, {{"containers", api::JsonArray(1, container)}},
-                             "if the program only starts slowly: gives it 5 minutes");
+  std::size_t index = 0;
+  for (const auto each : template_of(workload_of(pod.cluster, pod.object)).spec().containers()) {
+    if (each.name() == pod.status.name() && !each.startup_probe())
+      return add_to_pod_spec(pod.cluster, pod.object, fmt::format("/containers/{}/startupProbe", index),
+                             std::move(startup),
+                             conditional("if the program only starts slowly: gives it 5 minutes"));
+    ++index;
+  }
+  return std::nullopt;
+}
+
+// Whether a Service sends the pod's clients to that port.
+bool is_target_port(const PodCase& pod, std::int64_t port) {
+  return std::ranges::any_of(pod.cluster.in_namespace("services", pod.object.ns()),
+                             [&](corev1::Service service) {
+                               return !service.spec().selector().empty() &&
+                                      has_labels(pod.pod().metadata().labels(), service.spec().selector()) &&
+                                      service.spec().ports().find_if(
+                                          [port](auto each) { return each.target_port().integer() == port; });
+                             });
 }
 
 void add_port_facts(const PodCase& pod, std::string_view type, corev1::Probe probe, Explanation& out) {
@@ -42,15 +58,18 @@ void add_port_facts(const PodCase& pod, std::string_view type, corev1::Probe pro
   const auto& served = knows_listeners ? listeners.reachable : declared;
   if (listeners.loopback.contains(port)) {
     out.what += "; the program listens on that port only at 127.0.0.1, and must listen at 0.0.0.0";
-  } else if (!served.empty() && !served.contains(port)) {
+  } else if (!served.empty() && !served.contains(port) && !declared.contains(port)) {
     out.what +=
         fmt::format("; the container {} {}", knows_listeners ? "listens on" : "declares", ports_text(served));
+    // A program may open a port for metrics long before the one that it is probed on.
+    const bool is_proven = knows_listeners && served == declared && !is_target_port(pod, port);
     if (served.size() == 1)
       out.advice =
           replace_value(
               pod.cluster, pod.object,
               {{"Probe/httpGet/port", "Probe/tcpSocket/port"}, port, *served.begin(), pod.status.name()},
-              "probes that port")
+              is_proven ? proven("probes that port")
+                        : conditional("if that is the application's port: probes it"))
               .value_or(out.advice);
   } else if (type != "Readiness") {
     out.what +=
@@ -65,12 +84,15 @@ Explanation explain_probe(const PodCase& pod, std::string_view type, corev1::Pro
   const auto event =
       pod.warnings.newest(pod.object, "Unhealthy", fmt::format("{} probe", type), pod.status.name());
   const std::string_view error = between(event.message(), ": ", "\n");
-  Explanation out{fmt::format("its {} probe ({}) fails{}{}", to_lower(type), probe_text(probe),
-                              error.empty() ? "" : ": ", reason(error)),
+  Explanation out{fmt::format("its {} probe ({}) fails", to_lower(type), probe_text(probe)),
                   describe(pod.object)};
+  // The error of a command is its output.
+  if (!error.empty() && probe.exec()) out.output = "the probe says " + quoted_text(error);
+  if (!error.empty() && !probe.exec()) out.what += ": " + quoted_text(error);
   if (port_of(probe) && contains(to_lower(error), "refused")) add_port_facts(pod, type, probe, out);
-  if (const Explanation log = quote_log(pod); !out.advice.repairs && !log.what.empty())
-    out = {out.what + log.what, log.advice};
+  if (const Explanation log = quote_log(pod);
+      out.advice.kind == Advice::Kind::kNextStep && !log.output.empty())
+    out = {out.what + log.what, log.advice, out.output + (out.output.empty() ? "" : "; ") + log.output};
   return out;
 }
 

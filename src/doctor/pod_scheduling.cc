@@ -1,6 +1,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "mk/api/node_selector.h"
 #include "mk/api/pod_amounts.h"
@@ -32,7 +33,7 @@ std::string terms_text(corev1::NodeSelector selector) {
                                     join(api::to_strings(each.values()), ", ")));
     terms.push_back(join(parts, " and "));
   }
-  return reason(join(terms, " or "));
+  return excerpt(join(terms, " or "));
 }
 
 // The nodes that remain as the pod's requirements are applied one by one. Each step explains itself if it
@@ -88,9 +89,9 @@ class Candidates {
       if (!present.empty())
         out.what += "; the nodes have " + listing(present);
       else if (nodes_.size() == 1 && !contains(key, "/"))  // labels with a prefix belong to other programs
-        out.advice = repair(
-            fmt::format("mk kubectl label node {} {}", shell_word(*names().begin()), shell_word(label)),
-            "if the label is true of that node");
+        out.advice =
+            decide(AdviceStep::on_cluster("mk kubectl label node {} {}={}", {*names().begin(), key, value}),
+                   "if the label is true of that node");
       return out;
     }
     const auto affinity =
@@ -138,8 +139,8 @@ class Candidates {
     return Explanation{
         fmt::format("it does not tolerate the taint {}={}:{} of node {}, and no other node suits it",
                     taint.key(), taint.value(), taint.effect().text(), nodes_.front().metadata().name()),
-        merge_into_pod_spec(pod_.cluster, pod_.object, {{"tolerations", std::move(tolerations)}},
-                            "if the pod belongs on that node: tolerates the taint")
+        add_to_pod_spec(pod_.cluster, pod_.object, "/tolerations", std::move(tolerations),
+                        conditional("if the pod belongs on that node: tolerates the taint"))
             .value_or(inspect("mk kubectl describe nodes"))};
   }
 
@@ -154,11 +155,14 @@ class Candidates {
                       most.value() == 0 ? "no node offers that resource"
                                         : "the largest suitable node has " + amount_text(resource, most)),
           inspect("mk kubectl describe nodes")};
-      if (resource == "cpu" && wanted.value() >= 100)
+      // A request near the size of a node may be meant. The corrected one must fit.
+      const bool is_proven = wanted.value() > 2 * most.value();
+      if (resource == "cpu" && wanted.value() >= 100 && wanted.value() <= most.milli_value())
         out.advice =
             replace_value(pod_.cluster, pod_.object,
                           {{"/cpu"}, api::text(wanted.str()), api::text(fmt::format("{}m", wanted.value()))},
-                          "requests millicores instead of cores")
+                          is_proven ? proven("requests millicores instead of cores")
+                                    : conditional("if millicores were meant: corrects the unit"))
                 .value_or(out.advice);
       return out;
     }
@@ -191,6 +195,21 @@ std::set<std::int64_t> host_ports_of(corev1::Pod pod) {
   return out;
 }
 
+// A rolling update keeps the old pod until the new one is ready, and the new one needs its port.
+std::optional<Advice> stop_old_pods_first(const PodCase& pod, const Object& holder,
+                                          std::size_t suitable_nodes) {
+  const Object& workload = workload_of(pod.cluster, pod.object);
+  const auto set_of = [](const Object& each) { return api::controller_of(api::metadata_of(each)).uid(); };
+  if (workload.kind() != "Deployment" || &workload_of(pod.cluster, holder) != &workload ||
+      set_of(holder) == set_of(pod.object) || std::cmp_greater(replicas_of(workload).wanted, suitable_nodes))
+    return std::nullopt;
+  const api::Json strategy = workload.part("spec.strategy");
+  if (api::str(strategy, "type") != "RollingUpdate") return std::nullopt;
+  return replace_value(pod.cluster, pod.object,
+                       {{"/spec/strategy"}, strategy, api::JsonObject{{"type", "Recreate"}}},
+                       proven("sets the strategy Recreate, which stops the old pods first"));
+}
+
 std::optional<Explanation> explain_taken_port(const PodCase& pod, const Names& nodes) {
   const auto wanted = host_ports_of(pod.pod());
   for (const Object& other : pod.cluster.all("pods")) {
@@ -200,7 +219,7 @@ std::optional<Explanation> explain_taken_port(const PodCase& pod, const Names& n
       if (wanted.contains(port))
         return Explanation{fmt::format("its hostPort {} is taken on each suitable node, on {} by pod {}",
                                        port, corev1::Pod(other).spec().node_name(), other.key().str()),
-                           describe(other)};
+                           stop_old_pods_first(pod, other, nodes.size()).value_or(describe(other))};
   }
   return std::nullopt;
 }
@@ -213,7 +232,7 @@ std::optional<Explanation> explain_no_suitable_node(const PodCase& pod) {
 
 Explanation explain_unschedulable(const PodCase& pod, std::string_view message) {
   message = between(between(message, "", " preemption:"), "", " no new claims");
-  Explanation out{reason(message), describe(pod.object)};
+  Explanation out{quoted_text(message), describe(pod.object)};
   Candidates candidates(pod);
   if (auto none = candidates.narrow()) return *none;
   if (candidates.nodes().empty()) return out;

@@ -21,7 +21,7 @@ std::string pull_cause(std::string_view text) {
       stripped = true;
     }
   }
-  return reason(text);
+  return quoted_text(text);
 }
 
 std::string short_image_name(std::string_view image) {
@@ -49,6 +49,12 @@ std::string similar_images(const Cluster& cluster, const std::string& image, con
   for (const Object& node : cluster.all("nodes"))
     if (images_of(node).contains(image)) holders.emplace(node.name());
   return holders.empty() ? "" : "; the image is only on node " + listing(holders);
+}
+
+// These are OpenSSL's words for an answer that is no TLS record.
+bool answers_in_plain_http(std::string_view cause) {
+  return contains(cause, "wrong version number") || contains(cause, "packet length too long") ||
+         contains(cause, "plain HTTP");
 }
 
 std::optional<Explanation> explain_refused_pull(const PodCase& pod, const std::string& cause) {
@@ -107,25 +113,26 @@ std::vector<Required> required_by(corev1::Pod pod) {
 
 std::optional<Explanation> explain_missing_key(const PodCase& pod, const Object& source,
                                                const Required& required) {
-  const auto whole = api::parse_json(pod.cluster.detail(
-      fmt::format("/api/v1/namespaces/{}/{}/{}", source.ns(), required.collection, source.name())));
-  if (!whole.ok()) return std::nullopt;
+  const api::Json& whole = pod.cluster.parsed_detail(
+      fmt::format("/api/v1/namespaces/{}/{}/{}", source.ns(), required.collection, source.name()));
+  if (!whole.is_object() || api::object(whole, "data").contains(required.key) ||
+      api::object(whole, "binaryData").contains(required.key))
+    return std::nullopt;
   Names keys;
   for (const char* field : {"data", "binaryData"})
-    for (const auto& [key, value] : api::object(*whole, field)) keys.emplace(key);
-  if (keys.contains(std::string(required.key))) return std::nullopt;
+    for (const auto& [key, value] : api::object(whole, field)) keys.emplace(key);
   Explanation out{fmt::format("the {} {} has no key {}; it has {}", source.kind(), source.name(),
-                              required.key, listing(keys)),
+                              excerpt(required.key), listing(keys)),
                   inspect(kubectl("edit", source), "add the key, or correct its name in the pod")};
   const auto is_of_other_source = [&required](const Required& each) {
     return each.key == required.key && each.name != required.name;
   };
   const auto meant = intended_name(required.key, keys);
   if (!meant.empty() && std::ranges::none_of(required_by(pod.pod()), is_of_other_source))
-    out.advice =
-        replace_value(pod.cluster, pod.object,
-                      {{"/key", "/subPath"}, api::text(required.key), api::text(meant)}, "corrects the key")
-            .value_or(out.advice);
+    out.advice = replace_value(pod.cluster, pod.object,
+                               {{"/key", "/subPath"}, api::text(required.key), api::text(meant)},
+                               conditional("if that key was meant: corrects the name"))
+                     .value_or(out.advice);
   return out;
 }
 
@@ -150,13 +157,16 @@ std::optional<Explanation> explain_references(const PodCase& pod, std::string_vi
 std::optional<Explanation> explain_memory_unit(const PodCase& pod) {
   const auto limit = pod.container().resources().limits()["memory"];
   if (!limit || limit->value() == 0 || limit->value() >= 100'000) return std::nullopt;
+  // Only a fraction of a byte shows which unit was meant: "4" may be 4Mi, 4Gi or 4000m.
+  const bool is_fraction = limit->value() < 16 && limit->str().ends_with('m');
   const std::string meant = fmt::format("{}Mi", limit->value() < 16 ? limit->milli_value() : limit->value());
+  const Effect effect =
+      is_fraction ? proven("corrects the unit") : conditional("if that amount was meant: corrects the unit");
   return Explanation{
       fmt::format("its memory limit {} is {} bytes; mebibytes are written as {}", limit->str(),
                   static_cast<double>(limit->milli_value()) / 1000, meant),
       replace_value(pod.cluster, pod.object,
-                    {{"/memory"}, api::text(limit->str()), api::text(meant), pod.status.name()},
-                    "corrects the unit")
+                    {{"/memory"}, api::text(limit->str()), api::text(meant), pod.status.name()}, effect)
           .value_or(describe(pod.object))};
 }
 
@@ -170,7 +180,7 @@ std::optional<Explanation> explain_mount(const PodCase& pod, std::string_view me
   return explain_sub_paths(pod).value_or(
       Explanation{fmt::format("the mount at {} puts a directory on a file or a file on a directory; a single "
                               "file needs a subPath",
-                              reason(path)),
+                              excerpt(path)),
                   describe(pod.object)});
 }
 
@@ -182,19 +192,19 @@ std::optional<Explanation> explain_command(const PodCase& pod, std::string_view 
   if (command.empty() && program == pod.container().args().front() && program.starts_with('-')) {
     out.what =
         fmt::format("its args replace the image's command, so {} is taken as the program; set command too",
-                    reason(program));
+                    excerpt(program));
     return out;
   }
   if (command.size() == 1 && contains(command.front(), " ")) {
     out.what =
-        fmt::format("its whole command \"{}\" is taken as the name of a program", reason(command.front()));
+        fmt::format("its whole command {} is taken as the name of a program", quoted_text(command.front()));
     if (pod.container().args().empty())
       out.advice = replace_value(pod.cluster, pod.object,
                                  {{"/command"},
                                   api::texts(command),
                                   api::JsonArray{"sh", "-c", api::text(command.front())},
                                   pod.status.name()},
-                                 "if the image has a shell: runs the command with it")
+                                 conditional("if the image has a shell: runs the command with it"))
                        .value_or(out.advice);
     return out;
   }
@@ -203,21 +213,27 @@ std::optional<Explanation> explain_command(const PodCase& pod, std::string_view 
   });
   if (!contains(message, "permission denied")) {
     out.what = mount ? fmt::format("the volume {} hides the image's {}, and has no program {}", mount.name(),
-                                   mount.mount_path(), program)
-                     : fmt::format("the image {} has no program {}", pod.container().image(), program);
+                                   excerpt(mount.mount_path()), excerpt(program))
+                     : fmt::format("the image {} has no program {}", excerpt(pod.container().image()),
+                                   excerpt(program));
     return out;
   }
-  out.what = fmt::format("its program {} is not executable", program);
+  out.what = fmt::format("its program {} is not executable", excerpt(program));
   const auto volume = volume_of(pod, mount);
-  if (volume.config_map()) {
-    out.what += fmt::format(", because the files of the ConfigMap {} have the mode {:04o}",
-                            volume.config_map().name(), volume.config_map().default_mode().value_or(0644));
-    const api::JsonObject patch{{"name", api::text(volume.name())},
-                                {"configMap", api::JsonObject{{"defaultMode", 0755}}}};
-    out.advice = merge_into_pod_spec(pod.cluster, pod.object, {{"volumes", api::JsonArray(1, patch)}},
-                                     "sets the mode 0755")
-                     .value_or(out.advice);
-  }
+  const std::int64_t mode = volume.config_map().default_mode().value_or(0644);
+  const auto has_own_mode = [](corev1::KeyToPath item) { return item.mode().has_value(); };
+  if (!volume.config_map() || (mode & 0111) != 0 || volume.config_map().items().find_if(has_own_mode))
+    return out;
+  out.what += fmt::format(", because the files of the ConfigMap {} have the mode {:04o}",
+                          volume.config_map().name(), mode);
+  // A script runs only for a user who may also read it.
+  const Effect effect =
+      (mode & 0444) == 0444
+          ? proven("makes the files executable")
+          : conditional("if the container's user may read the files: makes them executable");
+  out.advice = replace_value(pod.cluster, pod.object,
+                             {{"/configMap/defaultMode"}, mode, mode | 0111, volume.name()}, effect)
+                   .value_or(out.advice);
   return out;
 }
 
@@ -228,18 +244,27 @@ Explanation explain_failed_pull(const PodCase& pod) {
   const std::string cause = pod.status.state().waiting().reason() == "ErrImageNeverPull"
                                 ? "its imagePullPolicy is Never"
                                 : pull_cause(pod.status.state().waiting().message());
-  Explanation out{fmt::format("cannot pull image {}: {}", image, cause), describe(pod.object)};
+  Explanation out{fmt::format("cannot pull image {}: {}", excerpt(image), cause), describe(pod.object)};
   const Names on_node = images_of(pod.cluster.find("nodes", "", pod.pod().spec().node_name()));
   if (on_node.contains(short_image_name(image)) &&
       pod.container().image_pull_policy() == corev1::PullPolicy::kAlways) {
     out.what += "; its node has the image, but its imagePullPolicy is Always";
-    out.advice = replace_value(pod.cluster, pod.object,
-                               {{"/imagePullPolicy"}, "Always", "IfNotPresent", pod.status.name()},
-                               "uses the image of the node")
-                     .value_or(out.advice);
+    out.advice =
+        replace_value(pod.cluster, pod.object,
+                      {{"/imagePullPolicy"}, "Always", "IfNotPresent", pod.status.name()},
+                      conditional("if this pod may use the node's copy, which gets no updates: uses it"))
+            .value_or(out.advice);
+  } else if (answers_in_plain_http(cause)) {
+    out.what += fmt::format(
+        "; the registry answers in plain HTTP, which needs this entry in registries.yaml: "
+        R"(mirrors: {{"{0}": {{endpoint: ["http://{0}"]}}}})",
+        excerpt(between(image, "", "/")));
+    out.advice = decide(AdviceStep::restart_mk(),
+                        "after you added that entry, and only if you trust the network to the registry")
+                     .on("each node");
   } else if (const std::string similar = similar_images(pod.cluster, short_image_name(image), on_node);
              !similar.empty()) {
-    out = {out.what + similar, inspect("mk images list", "on that node")};
+    out = {out.what + similar, inspect_on("that node", "mk images list")};
   } else if (const auto refusal = explain_refused_pull(pod, cause)) {
     out = {out.what + "; " + refusal->what, refusal->advice};
   }
@@ -256,21 +281,23 @@ std::optional<Explanation> explain_sub_paths(const PodCase& pod) {
                               : Required{"configmaps", volume.config_map().name(), mount.sub_path()};
     const Object& source = pod.cluster.find(file.collection, pod.object.ns(), file.name);
     if (auto why = source ? explain_missing_key(pod, source, file) : std::nullopt)
-      return Explanation{
-          fmt::format("the subPath at {} is an empty directory, because {}", mount.mount_path(), why->what),
-          why->advice};
+      return Explanation{fmt::format("the subPath at {} is an empty directory, because {}",
+                                     excerpt(mount.mount_path()), why->what),
+                         why->advice};
   }
   return std::nullopt;
 }
 
 Explanation explain_no_start(const PodCase& pod, std::string_view message) {
+  constexpr std::size_t kMessageMax = 4096;  // each reference is looked for in it
+  message = message.substr(0, kMessageMax);
   auto known = explain_references(pod, message);
   if (!known) known = explain_memory_unit(pod);
   if (!known) known = explain_mount(pod, message);
   if (!known) known = explain_command(pod, message);
-  Explanation out = known.value_or(Explanation{reason(message), describe(pod.object)});
+  Explanation out = known.value_or(Explanation{quoted_text(message), describe(pod.object)});
   if (!known && contains(message, "runAsNonRoot")) {
-    out.what = reason(between(message, "", " (pod: "));
+    out.what = quoted_text(between(message, "", " (pod: "));
     out.advice = inspect(kubectl("edit", workload_of(pod.cluster, pod.object)),
                          "set runAsUser to a user that the image works with");
   }

@@ -30,6 +30,13 @@ struct Symptom {
   corev1::ContainerStatus status = {};
 };
 
+// In the order of Symptom::Kind.
+constexpr FindingReason kSymptomReasons[] = {
+    "NodeNotReady",       "Terminating",           "PodFailed",        "Unschedulable",
+    "ImagePullBackOff",   "ContainerNotStarted",   "CrashLoopBackOff", "PodInitializing",
+    "ContainersNotReady", "ReadinessGatesNotReady"};
+static_assert(std::size(kSymptomReasons) == Symptom::kGated + 1);
+
 // A container that keeps failing also runs for a part of the time.
 bool has_just_restarted(const PodCase& pod, corev1::ContainerStatus status) {
   const auto last = status.last_state().terminated();
@@ -114,14 +121,15 @@ std::optional<Explanation> explain_unscheduled(const PodCase& pod) {
   if (!lasts) return std::nullopt;
   if (!spec.node_name().empty())
     return Explanation{fmt::format("its node {} has not started it", spec.node_name()),
-                       inspect("mk doctor", "on that node")};
-  Explanation out{fmt::format("its scheduler {} has not looked at it", spec.scheduler_name()),
+                       inspect_on("that node", "mk doctor")};
+  Explanation out{fmt::format("its scheduler {} has not looked at it", excerpt(spec.scheduler_name())),
                   describe(pod.object)};
   if (spec.scheduler_name() != "default-scheduler")
-    out.advice = replace_value(pod.cluster, pod.object,
-                               {{"/schedulerName"}, api::text(spec.scheduler_name()), "default-scheduler"},
-                               "uses the scheduler of mk")
-                     .value_or(out.advice);
+    out.advice =
+        replace_value(pod.cluster, pod.object,
+                      {{"/schedulerName"}, api::text(spec.scheduler_name()), "default-scheduler"},
+                      conditional("unless that scheduler is about to start: uses the scheduler of mk"))
+            .value_or(out.advice);
   return out;
 }
 
@@ -159,11 +167,11 @@ std::optional<Explanation> explain(const PodCase& pod, Symptom::Kind kind) {
       if (late <= kPodPatience || !pod.pod().metadata().finalizers().empty()) return std::nullopt;
       return Explanation{fmt::format("it has been terminating{}; its node {} has not stopped it",
                                      for_how_long(late), pod.pod().spec().node_name()),
-                         inspect("mk doctor", "on that node")};
+                         inspect_on("that node", "mk doctor")};
     }
     case Symptom::kEnded:
       if (pod.status && pod.pod().status().message().empty()) return explain_exit(pod);
-      return Explanation{"it has failed: " + reason(pod.pod().status().message()), describe(pod.object)};
+      return Explanation{"it has failed: " + quoted_text(pod.pod().status().message()), describe(pod.object)};
     case Symptom::kUnscheduled:
       return explain_unscheduled(pod);
     case Symptom::kPull:
@@ -177,16 +185,16 @@ std::optional<Explanation> explain(const PodCase& pod, Symptom::Kind kind) {
       const Explanation log = quote_log(pod);
       return Explanation{
           fmt::format("its init {} has run{} without ending{}", pod.name(), for_how_long(runs), log.what),
-          log.advice};
+          log.advice, log.output};
     }
     case Symptom::kNotReady:
       if (runs <= time_to_get_ready(pod.container(), pod.status)) return std::nullopt;
       return explain_not_ready(pod);
     case Symptom::kGated:
       if (age_of(pod.cluster, pod.object) <= kPodPatience) return std::nullopt;
-      return Explanation{"it is not ready: " + reason(api::condition_of(pod.pod().status().conditions(),
-                                                                        corev1::PodConditionType::kReady)
-                                                          .message()),
+      return Explanation{"it is not ready: " + quoted_text(api::condition_of(pod.pod().status().conditions(),
+                                                                             corev1::PodConditionType::kReady)
+                                                               .message()),
                          describe(pod.object)};
   }
   return std::nullopt;
@@ -235,9 +243,13 @@ void add_way_out(const PodCase& pod, const Object& workload, Explanation& why) {
         set.spec().update_strategy().rolling_update().partition().value_or(0) > 0)
       return;
     why.what += "; its StatefulSet has a newer template, but does not replace a pod that is not ready";
-    why.advice = repair(kubectl("delete", pod.object),
-                        "the StatefulSet creates it again from the new template, with the same claims");
-  } else if (workload.kind() == "Deployment" && !why.advice.repairs) {
+    // With OnDelete the owner chooses when a pod gets the new template.
+    const bool is_manual = set.spec().update_strategy().type().text() == "OnDelete";
+    why.advice = replace_pod(
+        pod.object,
+        is_manual ? conditional("if this pod is due for the new template: replaces it, with the same claims")
+                  : proven("the StatefulSet creates it again from the new template, with the same claims"));
+  } else if (workload.kind() == "Deployment" && why.advice.kind == Advice::Kind::kNextStep) {
     constexpr const char* kRevision = "deployment.kubernetes.io/revision";
     const Object& own = pod.cluster.find_uid(api::controller_of(pod.pod().metadata()).uid());
     if (own.annotation(kRevision) != workload.annotation(kRevision) || replicas_of(own).ready > 0) return;
@@ -245,8 +257,9 @@ void add_way_out(const PodCase& pod, const Object& workload, Explanation& why) {
       if (const auto revision = parse_int(set.annotation(kRevision));
           revision && replicas_of(set).ready > 0 &&
           api::controller_of(api::metadata_of(set)).uid() == workload.uid())
-        why.advice = repair(fmt::format("{} --to-revision {}", kubectl("rollout undo", workload), *revision),
-                            "returns to the template whose pods still run");
+        why.advice =
+            decide(kubectl("rollout undo", workload).with("--to-revision {}", {std::to_string(*revision)}),
+                   "if you give up the update: returns to the template whose pods still run");
   }
 }
 
@@ -289,7 +302,7 @@ corev1::ContainerStatus failed_container(corev1::Pod pod) {
 void examine_pods(const Cluster& cluster, const Events& warnings, Report& report) {
   const Events kills(cluster, "kills");
   const Suspects closed_nodes = closed_nodes_of(cluster);
-  std::size_t explained = 0;
+  ExplanationAllowance allowance;
   for (const auto& [key, group] : group_pods(cluster, warnings, kills)) {
     const Symptom& symptom = group.symptom;
     const PodCase pod{cluster, warnings, kills, *group.pods.front(), symptom.status};
@@ -298,22 +311,27 @@ void examine_pods(const Cluster& cluster, const Events& warnings, Report& report
     Report::Subjects alike;
     for (const Object* other : std::span(group.pods).subspan(1)) alike.push_back(cluster.subject_of(*other));
     const auto [state, suspects] = outer_causes(pod, symptom.kind, closed_nodes);
-    if (!report.add_consequence({subject, state, "", std::string(symptom.reason)}, suspects, alike)) {
-      auto why = explained < kExplainedMax ? explain(pod, symptom.kind)
-                                           : Explanation{"it is not ready", describe(pod.object)};
+    const FindingReason& reason = kSymptomReasons[symptom.kind];
+    if (!report.add_consequence(finding_about(cluster, pod.object, reason, {state, {}}, symptom.reason),
+                                suspects, alike)) {
+      const bool explains = allowance.covers(pod.object);
+      const bool has_waited = age_of(cluster, pod.object) > kPodPatience || contains(symptom.reason, "Err");
+      if (!explains && !has_waited) continue;
+      auto why = explains ? explain(pod, symptom.kind) : Explanation{"it is not ready", describe(pod.object)};
       if (!why) continue;
+      if (explains) allowance.spend(pod.object);
       const bool may_be_at_work = symptom.kind == Symptom::kTerminating ||
                                   symptom.kind == Symptom::kInitializing || is_ready(pod.pod());
-      if (++explained <= kExplainedMax && !may_be_at_work) add_way_out(pod, workload, *why);
-      // A deleted claim keeps its data only while a pod uses it, and a repair may replace that pod.
-      if (why->advice.repairs &&
+      if (explains && !may_be_at_work) add_way_out(pod, workload, *why);
+      // A deleted claim keeps its data only while a pod uses it, and a change may replace that pod.
+      if (why->advice.kind != Advice::Kind::kNextStep &&
           std::ranges::any_of(cluster.in_namespace("claims", pod.object.ns()), &Object::deleting))
         why->advice = inspect(kubectl_in(pod.object.ns(), "get pvc"),
                               "replacing a pod can delete the data of a Terminating claim");
-      report.add(finding_about(cluster, pod.object, symptom.reason, std::move(*why)), {}, alike);
+      report.add(finding_about(cluster, pod.object, reason, std::move(*why), symptom.reason), {}, alike);
     }
     if (&workload != &pod.object)
-      report.add_consequence({cluster.subject_of(workload), state_of(workload), ""}, {{subject}});
+      report.add_consequence({cluster.subject_of(workload), "Affected", state_of(workload)}, {{subject}});
   }
 }
 

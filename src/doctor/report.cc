@@ -2,26 +2,7 @@
 
 #include <algorithm>
 
-#include "mk/base/utf8.h"
-
 namespace mk::doctor {
-namespace {
-
-// Nodes and users write parts of these texts, and a second line would look like a finding or a command.
-void keep_on_one_line(std::string& text) {
-  constexpr std::size_t kLongest = 4096;
-  text.resize(utf8_head(text, kLongest).size());
-  std::ranges::replace_if(
-      text, [](unsigned char c) { return c < ' '; }, ' ');
-}
-
-void complete_text(Finding& finding) {
-  if (!finding.alike.empty()) finding.about += " and " + std::to_string(finding.alike.size()) + " like it";
-  for (std::string* text : {&finding.about, &finding.what, &finding.reason}) keep_on_one_line(*text);
-  for (Finding& each : finding.consequences) complete_text(each);
-}
-
-}  // namespace
 
 void Report::enter(Finding& finding, const Subjects& alike, std::size_t cause) {
   const auto place = [&](const std::string& subject) -> const api::Object& {
@@ -36,12 +17,19 @@ void Report::enter(Finding& finding, const Subjects& alike, std::size_t cause) {
 
 void Report::add(Finding finding, const Suspects& suspects, const Subjects& alike) {
   if (add_consequence(finding, suspects, alike)) return;
-  // Findings that one command repairs have one cause.
+  // Findings that one command ends have one cause.
+  const bool changes = finding.advice.kind != Advice::Kind::kNextStep;
   const std::size_t cause =
-      finding.repairs ? repairs_.try_emplace(finding.cure, causes_.size()).first->second : causes_.size();
+      changes ? changes_.try_emplace(render(finding.advice, {}).command, causes_.size()).first->second
+              : causes_.size();
   if (cause == causes_.size()) return enter(causes_.emplace_back(std::move(finding)), alike, cause);
   finding.what = "it has the same problem";
   add_consequence(std::move(finding), {{causes_[cause].about, causes_[cause].reason}}, alike);
+}
+
+void Report::add_alone(Finding finding) {
+  const std::size_t cause = causes_.size();
+  enter(causes_.emplace_back(std::move(finding)), {}, cause);
 }
 
 bool Report::add_consequence(Finding finding, const Suspects& suspects, const Subjects& alike) {
@@ -49,10 +37,9 @@ bool Report::add_consequence(Finding finding, const Suspects& suspects, const Su
     const auto found = places_.find({suspect.subject, suspect.reason});
     if (found == places_.end()) continue;
     const std::size_t cause = found->second;
-    const auto known = places_.find({finding.about, finding.reason});
+    const auto known = places_.find({finding.about, finding.reason == "Affected" ? "" : finding.reason});
     if (known != places_.end() && known->second == cause) return true;
-    finding.cure.clear();
-    finding.repairs = false;
+    finding.advice = {};
     enter(causes_[cause].consequences.emplace_back(std::move(finding)), alike, cause);
     return true;
   }
@@ -60,7 +47,10 @@ bool Report::add_consequence(Finding finding, const Suspects& suspects, const Su
 }
 
 std::vector<Finding> Report::finish() && {
-  for (Finding& each : causes_) complete_text(each);
+  for (Finding& each : causes_)
+    if (!each.advice.start_method) each.advice.start_method = cluster_.start_method;
+  std::ranges::stable_partition(causes_,
+                                [](const Finding& each) { return each.severity != Severity::kNote; });
   return std::move(causes_);
 }
 

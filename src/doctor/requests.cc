@@ -8,22 +8,26 @@ using api::Json;
 
 namespace {
 
+AdviceStep remove_member(std::string_view id) {
+  return AdviceStep::on_cluster("mk members remove {}", {id});
+}
+
 void examine_servers(const Cluster& cluster, Findings& out) {
   for (const Json& server : items(cluster, "servers")) {
     const std::string id(api::str(server, "id")), place(api::str(server, "peerAddress"));
     if (api::flag(server, "differs"))
-      out.push_back(
-          {"server " + id, "its state differs from that of the other servers", "mk members remove " + id});
+      out.push_back({"server " + id, "StateDiffers", "its state differs from that of the other servers",
+                     decide(remove_member(id), "removes it from the cluster, so that it can rejoin")});
     else if (!api::flag(server, "reachable", true))
-      out.push_back({"server " + id, "the other servers cannot reach it at " + place,
-                     "systemctl status mk    # on that machine"});
+      out.push_back({"server " + id, "ServerUnreachable", "the other servers cannot reach it at " + place,
+                     inspect(AdviceStep::show_status()).on("that machine")});
     else
       for (auto& problem : api::strings(server, "problems"))
-        out.push_back({"server " + id, std::move(problem), "mk doctor    # on the machine at " + place,
-                       "ServerUnhealthy"});
+        out.push_back({"server " + id, "ServerUnhealthy", std::move(problem),
+                       inspect_on("the machine at " + place, "mk doctor")});
     for (const auto& flag : api::strings(server, "otherFlags"))
-      out.push_back({"server " + id, "a flag differs from the leader's: " + flag,
-                     "systemctl restart mk    # on that machine, with the others' flags"});
+      out.push_back({"server " + id, "ServerFlagsDiffer", "a flag differs from the leader's: " + flag,
+                     inspect(AdviceStep::restart_mk(), "with the others' flags").on("that machine")});
   }
 }
 
@@ -36,12 +40,12 @@ void examine_damage(const Cluster& cluster, Findings& out) {
       const auto damage = entry(report, "data", id);
       if (damage.empty()) continue;
       out.push_back(
-          {"server " + id,
-           "its state is damaged, so it saves no snapshots and may not start again: " + reason(damage),
+          {"server " + id, "StateDamaged",
+           "its state is damaged, so it saves no snapshots and may not start again: " + excerpt(damage),
            servers.size() > 1
-               ? "mk members remove " + id + "    # then follow its log to rejoin it"
-               : "mk snapshot list    # save newer objects with kubectl, then stop mk and restore the "
-                 "newest"});
+               ? decide(remove_member(id), "then follow its log to rejoin it")
+               : inspect(AdviceStep::on_machine("mk snapshot list"),
+                         "save newer objects with kubectl, then stop mk and restore the newest")});
     }
   }
 }
@@ -50,9 +54,9 @@ void examine_damage(const Cluster& cluster, Findings& out) {
 std::string requested_identity(const Json& request) {
   const auto asked = pki::parse_csr(base64_decode(api::str(request, "spec.request")).value_or(""));
   if (!asked.ok()) return "a certificate whose subject cannot be read";
-  std::string out = "a certificate as " + asked->common_name;
-  if (!asked->organizations.empty()) out += " in the groups " + join(asked->organizations, ", ");
-  if (!asked->dns_names.empty()) out += " with the names " + join(asked->dns_names, ", ");
+  std::string out = "a certificate as " + quoted_text(asked->common_name);
+  if (!asked->organizations.empty()) out += " in the groups " + quoted_text(join(asked->organizations, ", "));
+  if (!asked->dns_names.empty()) out += " with the names " + quoted_text(join(asked->dns_names, ", "));
   if (!asked->ip_addresses.empty()) out += " with the addresses " + join(asked->ip_addresses, ", ");
   return out;
 }
@@ -67,20 +71,21 @@ Findings examine_requests(const Cluster& cluster) {
   for (const Json& service : items(cluster, "apiservices")) {
     const Json* available = api::find_condition(service, "Available");
     if (available != nullptr && api::str(*available, "status") == "False")
-      out.push_back({about("apiservice", service),
-                     "the aggregated API server is unavailable: " + reason(api::str(*available, "message")),
-                     "mk kubectl describe " + argument_of(service, "apiservice")});
+      out.push_back(
+          {about("apiservice", service), "APIServiceUnavailable",
+           "the aggregated API server is unavailable: " + quoted_text(api::str(*available, "message")),
+           inspect(kubectl("describe", "apiservice", service))});
   }
   for (const Json& request : items(cluster, "requests")) {
     const std::int64_t age = seconds_since(cluster, request, "metadata.creationTimestamp");
     if (age > kPatience && api::list(request, "status.conditions").empty())
-      out.push_back({about("certificate request", request),
+      out.push_back({about("certificate request", request), "ApprovalPending",
                      "it has been pending approval" + for_how_long(age) + "; " +
-                         std::string(api::str(request, "spec.username")) + " asked for " +
+                         excerpt(api::str(request, "spec.username")) + " asked for " +
                          requested_identity(request),
-                     "mk kubectl describe " + argument_of(request, "csr") +
-                         "    # an approval gives the requester all rights of that identity, so deny a "
-                         "request that you do not expect"});
+                     inspect(kubectl("describe", "csr", request),
+                             "an approval gives the requester all rights of that identity, so deny a request "
+                             "that you do not expect")});
   }
   return out;
 }

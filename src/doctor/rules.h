@@ -2,6 +2,7 @@
 
 #include <ranges>
 
+#include "advice.h"
 #include "events.h"
 #include "mk/api/conditions.h"
 #include "mk/doctor/examine.h"
@@ -13,9 +14,20 @@ using Findings = std::vector<Finding>;
 
 inline constexpr std::int64_t kPatience = 60;  // seconds until what waits counts as stuck
 inline constexpr std::int64_t kMoment = 10;    // seconds in which the objects of one manifest arrive
-// Explaining a pod or a Service compares it with many objects, so further ones get only their symptom.
-inline constexpr std::size_t kExplainedMax = 200;
+
 inline constexpr std::string_view kReconcileFailed = "ReconcileFailed";
+
+// Explaining a pod or a Service compares it with many objects, so further ones get only their symptom. One
+// namespace cannot use up the allowance.
+class ExplanationAllowance {
+ public:
+  bool covers(const Object& object) const;
+  void spend(const Object& object);
+
+ private:
+  std::size_t total_ = 0;
+  std::map<std::string, std::size_t, std::less<>> by_namespace_;
+};
 
 // What servers and nodes say about their machines and components.
 Findings machine_findings(const Cluster& cluster);
@@ -30,7 +42,7 @@ Findings examine_requests(const Cluster& cluster);  // what waits for a person o
 // The rules that relate their findings to those of earlier rules.
 using Rule = void(const Cluster& cluster, const Events& warnings, Report& report);
 Rule examine_claims, examine_pods, examine_webhooks, examine_workloads, examine_services, examine_routing,
-    examine_helm_charts, examine_corefile, examine_deletions, examine_unexplained;
+    examine_helm_charts, examine_corefile, examine_deletions, examine_unexplained, examine_sub_paths;
 
 Suspects outages(const std::string& machine);  // after which most work of mk fails
 std::string state_of(const Object& workload);  // "1 of its 3 pods are ready"
@@ -40,10 +52,6 @@ const Object& webhook_configuration(const Cluster& cluster, std::string_view web
 // "shop/front", or a name alone; "pod shop/front".
 std::string name_of(const api::Json& object);
 std::string about(std::string_view kind, const api::Json& object);
-// Text of an object as one argument of a command, whatever characters it has.
-std::string shell_word(std::string_view text);
-// "-n shop front", "-n shop job/front", as kubectl takes it.
-std::string argument_of(const api::Json& object, std::string_view kind = {});
 
 inline auto items(const Cluster& cluster, std::string_view collection) {
   return std::views::transform(cluster.all(collection), &Object::json);
@@ -54,7 +62,5 @@ std::string_view entry(const api::Json& object MK_INSIDE, std::string_view map, 
 std::int64_t seconds_since(const Cluster& cluster, const api::Json& object, std::string_view path);
 // "for 12m", "" for less than a minute.
 std::string for_how_long(std::int64_t seconds);
-// Somebody else's text as the end of a sentence: its first line, without a full stop; about 300 characters.
-std::string reason(std::string_view text);
 
 }  // namespace mk::doctor

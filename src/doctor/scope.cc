@@ -35,7 +35,7 @@ Scope scope_of(const Cluster& cluster) {
     if (condition != nullptr && api::str(*condition, "status") != "Unknown")
       ++passed;
     else
-      nodes_by_cause[condition != nullptr ? reason(api::str(*condition, "message")) : "no result yet"]
+      nodes_by_cause[condition != nullptr ? excerpt(api::str(*condition, "message")) : "no result yet"]
           .push_back(name_of(node));
   }
   if (passed > 0)

@@ -8,6 +8,7 @@
 #include "mk/api/selector.h"
 #include "mk/api/views/discoveryv1.h"
 #include "mk/api/views/networkingv1.h"
+#include "mk/base/strings.h"
 #include "rules.h"
 
 namespace mk::doctor {
@@ -32,7 +33,7 @@ api::Map<std::string_view> chosen_labels(const Cluster& cluster, const Object& p
 
 Explanation explain_selector(const Cluster& cluster, const Object& service) {
   const auto selector = corev1::Service(service).spec().selector();
-  Explanation out{"no endpoints: no pod has the labels " + labels_text(selector),
+  Explanation out{"no endpoints: no pod has the labels " + excerpt(labels_text(selector)),
                   inspect(kubectl_in(service.ns(), "get pods --show-labels"))};
   std::map<std::string, api::Map<std::string_view>> present;
   Names texts, elsewhere, namesakes;
@@ -47,7 +48,7 @@ Explanation explain_selector(const Cluster& cluster, const Object& service) {
   }
   if (texts.empty() && !elsewhere.empty())
     return {out.what + " in this namespace; such pods run in namespace " + listing(elsewhere),
-            inspect("mk kubectl get pods -A -l " + shell_word(labels_text(selector)))};
+            inspect(AdviceStep::on_cluster("mk kubectl get pods -A -l {}", {labels_text(selector)}))};
   if (texts.empty())
     return {out.what + "; this namespace has no pods with labels",
             inspect(kubectl_in(service.ns(), "get all"))};
@@ -58,7 +59,7 @@ Explanation explain_selector(const Cluster& cluster, const Object& service) {
     out.advice = replace_value(
                      cluster, service,
                      {{"/spec/selector"}, api::to_json_object(selector), api::to_json_object(present[meant])},
-                     "if those pods were meant: selects them")
+                     conditional("if clients may reach those pods: selects them"))
                      .value_or(out.advice);
   return out;
 }
@@ -110,10 +111,10 @@ class PortCheck {
                                port.target_port().string(), pod_.name(), ports_text(listeners->reachable));
       const api::Json from =
           port.target_port().integer() ? api::Json(target) : api::text(port.target_port().string());
-      // The repair publishes the port, which must not be that of a cache or a proxy beside the application.
+      // The patch publishes the port, which must not be that of a cache or a proxy beside the application.
       if (unused.size() == 1 && has_one_program(corev1::Pod(pod_)))
         out.advice = replace_value(cluster_, service_, {{"/targetPort"}, from, *unused.begin()},
-                                   "if clients may reach that port: sends them there")
+                                   conditional("if clients may reach that port: sends them there"))
                          .value_or(out.advice);
       return out;
     }
@@ -165,7 +166,7 @@ void examine_ports(const Cluster& cluster, const Object& service, const Object& 
       api::condition_of(corev1::Pod(pod).status().conditions(), corev1::PodConditionType::kReady);
   // Clients of a headless Service choose the port themselves.
   if (!is_ready(pod) || age_of(cluster, ready.last_transition_time()) <= kPatience ||
-      corev1::Service(service).spec().cluster_ip() == "None")
+      corev1::Service(service).spec().cluster_ip() == "None" || is_oversized(service) || is_oversized(pod))
     return;
   const PortCheck check(cluster, service, pod);
   if (auto why = check.wrong_target())
@@ -173,6 +174,20 @@ void examine_ports(const Cluster& cluster, const Object& service, const Object& 
                {{cluster.subject_of(pod)}});
   else if (auto policy = check.blocked_by_policy())
     report.add(finding_about(cluster, service, "BlockedByPolicy", std::move(*policy)));
+}
+
+// Operators of databases create a Service for the replicas, also if there is only the primary.
+bool selects_absent_replicas(const Cluster& cluster, const Object& service) {
+  constexpr std::string_view kReplicaRoles[] = {"replica", "secondary", "slave", "standby"};
+  const auto selector = corev1::Service(service).spec().selector();
+  return std::ranges::any_of(cluster.in_namespace("pods", service.ns()), [&](const Object& pod) {
+    const auto labels = api::metadata_of(pod).labels();
+    return is_ready(pod) && selector.size() > 1 && std::ranges::all_of(selector, [&](const auto& each) {
+             return labels.contains(each.first) && (labels[each.first] == each.second ||
+                                                    (contains(to_lower(each.first), "role") &&
+                                                     std::ranges::count(kReplicaRoles, each.second) > 0));
+           });
+  });
 }
 
 // Pods that are still starting are no finding.
@@ -196,15 +211,20 @@ void examine_missing_endpoints(const Cluster& cluster, const Object& service, Re
         suspects.push_back({cluster.subject_of(each)});
     }
   report.add_consequence(
-      {cluster.subject_of(service), "no endpoints: none of its pods is ready", "", "NoEndpoints"}, suspects);
+      {cluster.subject_of(service), "NoEndpoints", "no endpoints: none of its pods is ready"}, suspects);
   if (!suspects.empty() || age_of(cluster, service) <= kPatience) return;
-  report.add(finding_about(
-      cluster, service, "NoEndpoints",
-      stopped.empty()
-          ? explain_selector(cluster, service)
-          : Explanation{"no endpoints: " + cluster.subject_of(*stopped.front()) + " has 0 replicas",
-                        repair(kubectl("scale --replicas 1", *stopped.front()),
-                               "unless it was stopped on purpose: starts one pod")}));
+  std::optional<Explanation> intended;
+  if (!stopped.empty())
+    intended = {"no endpoints: " + cluster.subject_of(*stopped.front()) + " has 0 replicas",
+                decide(kubectl("scale --current-replicas 0 --replicas 1", *stopped.front()),
+                       "unless it was stopped on purpose: starts one pod")};
+  else if (selects_absent_replicas(cluster, service))
+    intended = {"no endpoints: it selects replicas, and the application has only pods of other roles",
+                inspect(kubectl_in(service.ns(), "get pods --show-labels"))};
+  Finding finding = finding_about(cluster, service, "NoEndpoints",
+                                  intended ? *intended : explain_selector(cluster, service));
+  if (intended) finding.severity = Severity::kNote;
+  report.add(std::move(finding));
 }
 
 // mk and operators fill their own Services only when they have something to serve.
@@ -238,11 +258,12 @@ void examine_frontends(const Cluster& cluster, const Events& warnings, const Obj
     return;
   std::string what = "it has had no external address" + for_how_long(age);
   if (const auto event = warnings.newest(object))
-    what += ": " + reason(event.message());
+    what += ": " + quoted_text(event.message());
   else if (!service.spec().load_balancer_class().empty())
     what +=
         fmt::format(": no controller serves its loadBalancerClass {}", service.spec().load_balancer_class());
-  report.add(finding_about(cluster, object, "", {std::move(what), inspect("mk kubectl get services -A")}));
+  report.add(finding_about(cluster, object, "NoExternalAddress",
+                           {std::move(what), inspect("mk kubectl get services -A")}));
 }
 
 }  // namespace
@@ -259,21 +280,24 @@ std::vector<const Object*> selected_pods(const Cluster& cluster, const Object& s
 void examine_services(const Cluster& cluster, const Events& warnings, Report& report) {
   if (!cluster.has("slices")) return;
   const auto backends = ready_backends(cluster);
-  std::size_t explained = 0;
+  ExplanationAllowance allowance;
   for (const Object& service : cluster.all("services")) {
     examine_frontends(cluster, warnings, service, report);
     const auto spec = corev1::Service(service).spec();
     if (spec.type() == corev1::ServiceType::kExternalName) continue;
-    if (spec.selector().empty())
+    if (spec.selector().empty()) {
       examine_without_selector(cluster, service, report);
-    else if (const auto backend = backends.find(service.key().str()); backend != backends.end())
+    } else if (const auto backend = backends.find(service.key().str()); backend != backends.end()) {
       examine_ports(cluster, service, backend->second, report);
-    else if (cluster.has("pods") && ++explained <= kExplainedMax)
+    } else if (cluster.has("pods") && allowance.covers(service)) {
+      allowance.spend(service);
       examine_missing_endpoints(cluster, service, report);
-    else if (age_of(cluster, service) > kPatience)
-      report.add(finding_about(cluster, service, "NoEndpoints",
-                               {"no endpoints: no ready pod has the labels " + labels_text(spec.selector()),
-                                inspect(kubectl_in(service.ns(), "get pods --show-labels"))}));
+    } else if (age_of(cluster, service) > kPatience) {
+      report.add(
+          finding_about(cluster, service, "NoEndpoints",
+                        {"no endpoints: no ready pod has the labels " + excerpt(labels_text(spec.selector())),
+                         inspect(kubectl_in(service.ns(), "get pods --show-labels"))}));
+    }
   }
 }
 

@@ -25,17 +25,32 @@ const Json* operation_on(const Cluster& cluster, std::string_view volume) {
 }
 
 Finding restoring_finding(const Cluster& cluster, const Json& volume, std::string subject, bool is_move) {
-  Finding out{std::move(subject),
+  Finding out{std::move(subject), "VolumeRestoring",
               fmt::format("its data is being {}, and new pods wait for it", is_move ? "moved" : "restored"),
-              "mk volume list", "VolumeRestoring"};
+              inspect("mk volume list")};
   const Json* operation = operation_on(cluster, name_of(volume));
   if (operation == nullptr) return out;
   const auto message = api::str(*operation, "status.message");
   out.what += fmt::format(". The VolumeOperation {} is {}{}{}", name_of(*operation),
-                          reason(api::str(*operation, "status.phase", "Pending")),
-                          message.empty() ? "" : ": ", reason(message));
-  out.cure = "mk kubectl describe " + argument_of(*operation, "volumeoperation");
+                          excerpt(api::str(*operation, "status.phase", "Pending")),
+                          message.empty() ? "" : ": ", excerpt(message));
+  out.advice = inspect(kubectl("describe", "volumeoperation", *operation));
   return out;
+}
+
+Advice missing_data_advice(const Json& volume, std::string_view node) {
+  using namespace api::volume;
+  const auto backup = entry(volume, "metadata.annotations", kLastBackup);
+  if (backup.empty())
+    return decide(AdviceStep::on_cluster("mk kubectl annotate --overwrite pv {} {}={}",
+                                         {name_of(volume), kLocalPathData, kDataStartEmpty}),
+                  "only if the data is lost for good");
+  const bool is_new_machine = is_withheld(api::Object(volume), node);
+  return Advice::decision(
+      {AdviceStep::on_cluster("mk backup restore --node {}", {node})},
+      fmt::format("if that disk is lost{}; the backup is from {}",
+                  is_new_machine ? ", and you have installed the machine that now has this name" : "",
+                  excerpt(backup)));
 }
 
 void examine_local_volumes(const Cluster& cluster, Findings& out) {
@@ -44,13 +59,14 @@ void examine_local_volumes(const Cluster& cluster, Findings& out) {
   for (const Json& node : items(cluster, "nodes")) {
     is_ready[api::str(node, "metadata.name")] = api::condition_holds(node, "Ready");
     // A node's text never becomes part of a command.
-    std::string paths(entry(node, "metadata.annotations", kLocalPathLeftovers).substr(0, 2000));
+    constexpr std::size_t kPathsMax = 2000;
+    std::string paths(entry(node, "metadata.annotations", kLocalPathLeftovers).substr(0, kPathsMax));
     std::ranges::replace(paths, '\n', ' ');
     if (!paths.empty())
-      out.push_back({about("node", node), "it keeps the data of volumes that no longer exist: " + paths,
-                     "mk kubectl get pv    # copy what you need from those directories on that machine, then "
-                     "delete them",
-                     "VolumeLeftOver"});
+      out.push_back({about("node", node), "VolumeLeftOver",
+                     "it keeps the data of volumes that no longer exist: " + excerpt(paths, kPathsMax),
+                     inspect("mk kubectl get pv",
+                             "copy what you need from those directories on that machine, then delete them")});
   }
   for (const Json& volume : items(cluster, "volumes")) {
     const auto node = entry(volume, "metadata.labels", kLocalPathNode);
@@ -67,7 +83,7 @@ void examine_local_volumes(const Cluster& cluster, Findings& out) {
     if (node.empty()) continue;
     if (cluster.has("nodes") && (found == is_ready.end() || !found->second)) {
       out.push_back(
-          {subject,
+          {subject, "VolumeNodeUnavailable",
            fmt::format("its only copy is on node {}, which is {}. A local volume does not move by itself, so "
                        "its pods wait. "
                        "If the machine is lost, {}",
@@ -75,27 +91,17 @@ void examine_local_volumes(const Cluster& cluster, Findings& out) {
                        backup.empty()
                            ? "delete the claim and its pods to start empty elsewhere"
                            : fmt::format("delete its Node and run `mk backup restore --node {}`", node)),
-           fmt::format("systemctl start mk    # on {}", node), "VolumeNodeUnavailable"});
+           inspect(AdviceStep::start_mk()).on(std::string(node))});
     } else if (entry(volume, "metadata.annotations", kLocalPathData) == kDataMissing) {
       const auto local = api::str(volume, "spec.local.path");
       out.push_back(
-          {subject,
+          {subject, "VolumeDataMissing",
            fmt::format(
                "its directory {} is missing on node {}, so its pods wait. Mount the disk that has it, or "
                "copy the data there from the former disk or a backup. If `mk volume list --deleted` has it "
                "as Deleted, run `mk volume undelete --in-place --id ID` before it expires",
-               local.empty() ? api::str(volume, "spec.hostPath.path") : local, node),
-           !backup.empty()
-               ? fmt::format("mk backup restore --node {}    # if that disk is lost{}; the backup is from {}",
-                             node,
-                             is_withheld(api::Object(volume), node)
-                                 ? ", and you have installed the machine that now has this name"
-                                 : "",
-                             backup)
-               : fmt::format(
-                     "mk kubectl annotate --overwrite pv {} {}={}    # only if the data is lost for good",
-                     name_of(volume), kLocalPathData, kDataStartEmpty),
-           "VolumeDataMissing"});
+               excerpt(local.empty() ? api::str(volume, "spec.hostPath.path") : local), node),
+           missing_data_advice(volume, node)});
     }
   }
 }
@@ -110,13 +116,13 @@ void examine_withheld_volumes(const Cluster& cluster, Findings& out) {
       const std::string_view node = key.substr(kWithheldFrom.size());
       if (!is_assigned_to(volume, node)) continue;
       out.push_back(
-          {about("volume", each),
+          {about("volume", each), "VolumeWithheld",
            fmt::format("another machine has taken the name {}, and does not back up, restore or mirror this "
                        "volume. Its path is {}",
-                       node, reason(api::str(each, "spec.local.path", api::str(each, "spec.hostPath.path")))),
-           hand_over_command(volume, node) +
-               "    # only if you have installed that machine, and expect this path",
-           "VolumeWithheld"});
+                       node,
+                       excerpt(api::str(each, "spec.local.path", api::str(each, "spec.hostPath.path")))),
+           decide(AdviceStep::on_cluster("mk kubectl annotate pv {} {}-", {volume.name(), key}),
+                  "only if you have installed that machine, and expect this path")});
     }
   }
 }
@@ -130,8 +136,9 @@ Findings examine_storage(const Cluster& cluster) {
   for (const Json& each : items(cluster, "deployments")) {
     const api::Object deployment(each);
     if (compat::lacks_longhorn_kubelet_directory(deployment))
-      out.push_back({about("deployment", each), std::string(compat::kLonghornKubeletProblem),
-                     compat::longhorn_kubelet_cure(deployment.ns(), deployment.name())});
+      out.push_back({about("deployment", each), "LonghornMisconfigured",
+                     std::string(compat::kLonghornKubeletProblem),
+                     parse_advice(compat::longhorn_kubelet_cure(deployment.ns(), deployment.name()))});
   }
   return out;
 }

@@ -1,6 +1,6 @@
 #include <catch2/catch.hpp>
 
-#include "mk/doctor/examine.h"
+#include "cluster_fixture.h"
 
 using namespace mk;
 using Catch::Contains;
@@ -13,7 +13,7 @@ void add_items(doctor::Cluster& cluster, std::string_view collection, const std:
 
 std::string findings_of(const doctor::Cluster& cluster) {
   std::string out;
-  for (const doctor::Finding& each : doctor::examine(cluster)) out += each.summary() + " -> " + each.cure;
+  for (const Finding& each : doctor::examine(cluster)) out += each.summary() + " -> " + doctor::cure_of(each);
   return out;
 }
 

@@ -55,11 +55,13 @@ std::optional<Finding> failing_condition(const Cluster& cluster, const Object& o
     const std::int64_t age =
         std::min(age_of(cluster, object), since.empty() ? INT64_MAX : age_of(cluster, since));
     if (is_failing(condition) && age > 2 * kPatience)
-      return finding_about(cluster, object, reason(api::str(condition, "reason")),
-                           {fmt::format("its condition {} has been {}{}{}{}", api::str(condition, "type"),
-                                        api::str(condition, "status"), for_how_long(age),
-                                        message.empty() ? "" : ": ", reason(message)),
-                            describe(object)});
+      return finding_about(
+          cluster, object, "FailingCondition",
+          {fmt::format("its condition {} has been {}{}{}{}", api::str(condition, "type"),
+                       api::str(condition, "status"), for_how_long(age), message.empty() ? "" : ": ",
+                       message.empty() ? "" : quoted_text(message)),
+           describe(object)},
+          api::str(condition, "reason"));
   }
   return std::nullopt;
 }
@@ -95,27 +97,32 @@ bool has_recovered(const Object& object, corev1::Event event) {
 }
 
 void examine_warnings(const Cluster& cluster, Report& report) {
-  std::set<std::string_view> listed_kinds;
+  std::set<std::string_view> listed_kinds, told;
   for (const Collection* each : cluster.listed()) listed_kinds.insert(each->kind);
   for (const corev1::Event event : cluster.all("warnings")) {
     const auto about = event.involved_object();
     const bool is_built_in = !contains(about.api_version(), ".");
-    if (!still_repeats(cluster, event) ||
+    if (!still_repeats(cluster, event) || !may_speak_for(event, about.ns()) ||
         (is_built_in && std::ranges::count(kJudgedWarnings, event.reason()) > 0))
       continue;
     // A kubelet gives its node's name as the uid.
     const Object& object =
         about.kind() == "Node" ? cluster.find("nodes", "", about.name()) : cluster.find_uid(about.uid());
-    Finding finding{
-        fmt::format("{} {}", to_lower(about.kind()),
-                    api::Key(std::string(about.ns()), std::string(about.name())).str()),
-        fmt::format("a warning has repeated {} times: {}", count_of(event), reason(event.message())),
-        kubectl_in(event.metadata().ns(), "events --types Warning"), reason(event.reason())};
-    if (object && object.ns() == about.ns() && !is_accounted_for(cluster, report, object) &&
-        !has_recovered(object, event))
-      report.add(finding_about(cluster, object, finding.reason, {finding.what, describe(object)}));
-    else if (!listed_kinds.contains(about.kind()) && !report.mentions(finding.about))
+    const std::string repeats =
+        fmt::format("has repeated {} times: {}", count_of(event), quoted_text(event.message()));
+    if (object && object.ns() == about.ns()) {
+      if (!is_accounted_for(cluster, report, object) && !has_recovered(object, event))
+        report.add(finding_about(cluster, object, "RepeatedWarning",
+                                 {"a warning " + repeats, describe(object)}, event.reason()));
+    } else if (!listed_kinds.contains(about.kind()) && told.insert(event.metadata().ns()).second) {
+      // Nothing shows that the object exists, so the subject is the namespace of the event.
+      Finding finding(fmt::format("namespace {}", event.metadata().ns()), "RepeatedWarning",
+                      fmt::format("a warning about {} {}",
+                                  quoted_text(fmt::format("{} {}", about.kind(), about.name())), repeats),
+                      inspect(kubectl_in(event.metadata().ns(), "events --types Warning")));
+      finding.cited_reason = excerpt(event.reason());
       report.add(std::move(finding));
+    }
   }
 }
 

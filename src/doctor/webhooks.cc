@@ -25,7 +25,7 @@ void examine_configuration(const Cluster& cluster, const Object& configuration, 
     if (!service)
       return report.add(finding_about(
           cluster, configuration, "WebhookUnavailable",
-          {what + "does not exist", repair(kubectl("delete", configuration),
+          {what + "does not exist", decide(kubectl("delete", configuration),
                                            "only if its application was uninstalled: ends these reviews")}));
     const auto pods = selected_pods(cluster, service);
     if (corev1::Service(service).spec().selector().empty() ||

@@ -38,9 +38,9 @@ Explanation explain_refusal(const Cluster& cluster, const Object& workload, std:
   const std::string_view ns = workload.ns();
   if (contains(message, "serviceaccount \"") && !spec.service_account_name().empty()) {
     Explanation out = explain_missing(cluster, workload, "serviceaccounts", spec.service_account_name(), {});
-    out.advice =
-        repair(kubectl_in(ns, "create serviceaccount") + " " + shell_word(spec.service_account_name()),
-               "creates the account, and binds no role to it");
+    out.advice = decide(
+        kubectl_in(ns, "create serviceaccount").with("{}", {spec.service_account_name()}),
+        "if that name is right: creates the account, which gets the roles of all bindings that name it");
     return out;
   }
   if (contains(message, "no PriorityClass"))
@@ -50,7 +50,7 @@ Explanation explain_refusal(const Cluster& cluster, const Object& workload, std:
     return explain_missing(cluster, workload, "runtimeclasses", spec.runtime_class_name(),
                            {"/runtimeClassName"});
   Explanation out{
-      reason(contains(message, "is forbidden: ") ? between(message, "is forbidden: ", "\n") : message),
+      quoted_text(contains(message, "is forbidden: ") ? between(message, "is forbidden: ", "\n") : message),
       inspect(kubectl("get -o yaml", workload))};
   if (const Object& configuration = webhook_configuration(cluster, between(message, "webhook \"", "\"")))
     out = {out.what + "; that webhook belongs to the " + cluster.subject_of(configuration),
@@ -74,7 +74,7 @@ void examine_refusal(const Cluster& cluster, const Events& warnings, const Objec
       finding_about(cluster, workload, "FailedCreate", explain_refusal(cluster, object, message));
   finding.what = "its pods are refused: " + finding.what;
   const Object& configuration = webhook_configuration(cluster, between(message, "calling webhook \"", "\""));
-  if (configuration && report.add_consequence({finding.about, "its pods are refused", "", finding.reason},
+  if (configuration && report.add_consequence({finding.about, "FailedCreate", "its pods are refused"},
                                               {{cluster.subject_of(configuration)}}))
     return;
   report.add(std::move(finding));
@@ -88,13 +88,15 @@ void examine_progress(const Cluster& cluster, const Object& object, Report& repo
       api::condition_of(deployment.status().conditions(), api::appsv1::DeploymentConditionType::kProgressing);
   if (deployment.spec().paused() && deployment.status().updated_replicas() == 0 &&
       replicas_of(object).wanted > 0 && age_of(cluster, progressing.last_transition_time()) > kPatience)
-    report.add(finding_about(cluster, object, "DeploymentPaused",
-                             {"it is paused, so no pod has its template",
-                              repair(kubectl("rollout resume", object), "starts the rollout")}));
+    report.add(finding_about(
+        cluster, object, "DeploymentPaused",
+        {"it is paused, so no pod has its template",
+         decide(kubectl("rollout resume", object), "unless it was paused on purpose: starts the rollout")}));
   else if (progressing.status().text() == "False")
-    report.add(
-        finding_about(cluster, object, progressing.reason(),
-                      {"its rollout does not proceed: " + reason(progressing.message()), describe(object)}));
+    report.add(finding_about(
+        cluster, object, "RolloutStalled",
+        {"its rollout does not proceed: " + quoted_text(progressing.message()), describe(object)},
+        progressing.reason()));
 }
 
 // Of a CronJob, only the newest Job that has finished counts.
@@ -113,15 +115,15 @@ void examine_failed_jobs(const Cluster& cluster, const Events& warnings, Report&
   for (const auto& [owner, job] : jobs) {
     const auto failed = api::condition_of(Job(*job).status().conditions(), JobConditionType::kFailed);
     if (failed.status().text() != "True") continue;
-    Explanation why{"it has failed: " + reason(failed.message()), describe(*job)};
+    Explanation why{"it has failed: " + quoted_text(failed.message()), describe(*job)};
     const Object* pod = failed_pods[fmt::format("{}/{}", job->ns(), job->uid())];
     if (failed.reason() == "DeadlineExceeded")
       why.what = fmt::format("it has failed, because it ran for longer than its activeDeadlineSeconds of {}",
                              Job(*job).spec().active_deadline_seconds().value_or(0));
-    else if (pod != nullptr)
+    else if (pod != nullptr && !is_oversized(*pod))
       why = explain_exit({cluster, warnings, kills, *pod, failed_container(*pod)});
-    report.add(finding_about(cluster, *job, failed.reason(), std::move(why)));
-    report.add_consequence({owner, "its last Job has failed", ""}, {{cluster.subject_of(*job)}});
+    report.add(finding_about(cluster, *job, "JobFailed", std::move(why), failed.reason()));
+    report.add_consequence({owner, "Affected", "its last Job has failed"}, {{cluster.subject_of(*job)}});
   }
 }
 
@@ -138,11 +140,12 @@ void examine_autoscaler(const Cluster& cluster, const Object& object, Report& re
   const std::string kind = to_lower(target.kind()),
                     subject = fmt::format("{} {}/{}", kind, object.ns(), target.name());
   const Object& workload = cluster.find_subject(subject);
-  Explanation why{reason(failed.message()), describe(object)};
+  Explanation why{quoted_text(failed.message()), describe(object)};
   if (!workload && (kind == "deployment" || kind == "statefulset") && cluster.has(kind + "s"))
     why = explain_missing(cluster, object, kind + "s", target.name(), {"/scaleTargetRef/name"});
   for (const auto metric : autoscaler.spec().metrics())
     for (const auto container : template_of(workload).spec().containers()) {
+      if (is_oversized(object) || is_oversized(workload)) break;
       const auto resource = metric.resource().name().text();
       if (metric.resource().target().average_utilization() &&
           !container.resources().requests().contains(resource) &&
@@ -153,7 +156,18 @@ void examine_autoscaler(const Cluster& cluster, const Object& object, Report& re
                        "shows the usage from which to choose a request")};
     }
   why.what = "the autoscaler cannot work: " + why.what;
-  report.add(finding_about(cluster, object, failed.reason(), std::move(why)), {{subject}});
+  report.add(finding_about(cluster, object, "AutoscalerFailed", std::move(why), failed.reason()),
+             {{subject}});
+}
+
+Advice allow_one_eviction(const Object& budget) {
+  const api::Json present = budget.part("spec");
+  api::Json changed = present;
+  api::erase(changed, "minAvailable");
+  api::set(changed, "maxUnavailable", 1);
+  return decide(patch(budget, {patch_operation("test", "/spec", present),
+                               patch_operation("replace", "/spec", changed)}),
+                "if the application can do without one pod: lets one be evicted at a time");
 }
 
 // A budget that allows no disruption may be intended, so it is reported only if it is impossible or in the
@@ -178,11 +192,7 @@ void examine_budget(const Cluster& cluster, const Object& object, Report& report
       cluster, object, "InsufficientPods",
       {fmt::format("it requires {} available pods of {}, so no node with one of them can be drained",
                    status.desired_healthy(), status.expected_pods()),
-       api::controller_of(budget.metadata())
-           ? describe(object)
-           : repair(kubectl("patch", object) +
-                        R"( --type merge -p '{"spec":{"minAvailable":null,"maxUnavailable":1}}')",
-                    "lets one pod be evicted at a time")}));
+       api::controller_of(budget.metadata()) ? describe(object) : allow_one_eviction(object)}));
 }
 
 }  // namespace

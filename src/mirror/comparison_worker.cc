@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include "copy_worker.h"
+#include "mk/base/finding_reasons.h"
 
 namespace mk::mirror {
 namespace {
@@ -70,8 +71,7 @@ rt::Task<> ComparisonWorker::run_step(std::shared_ptr<ComparisonWorker> /*alive*
     problems_.report(kComparisonFails,
                      {"", "MirrorProblem",
                       fmt::format("it cannot compare its copy of the mirrored volume {}: {}", name_.volume,
-                                  done.error().message()),
-                      ""});
+                                  done.error().message())});
   if (comparer_.retired().empty())
     problems_.resolve(kBlocksReplaced);
   else
@@ -84,7 +84,7 @@ rt::Task<> ComparisonWorker::run_step(std::shared_ptr<ComparisonWorker> /*alive*
              "changed data. The blocks that were replaced are in {}; delete that directory when you have "
              "checked the application's data",
              name_.volume, comparer_.retired().back()),
-         "dmesg --level=err,warn    # on both machines"});
+         Advice::next_step(AdviceStep::on_machine("dmesg --level=err,warn")).on("both machines")});
 }
 
 }  // namespace mk::mirror

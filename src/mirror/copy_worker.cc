@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include "mk/api/volume_matching.h"
+#include "mk/base/finding_reasons.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
 #include "mk/rt/contain.h"
@@ -90,13 +91,14 @@ rt::Task<> CopyWorker::run() {
     // The files have all synced data only after a replay of the journal, which must not change the copy.
     if (is_left_over)
       problems_.report(
-          "",
-          {"", "MirrorLeftOver",
-           fmt::format("it keeps a copy that the mirrored volume {} no longer has, in {}", name_.volume,
-                       files_.path()),
-           fmt::format("cd {} && cp --sparse=always data.img readable.img && mount -o loop readable.img /mnt"
-                       "    # on that machine; copy what you need, then delete the directory",
-                       files_.path())});
+          "", {"", "MirrorLeftOver",
+               fmt::format("it keeps a copy that the mirrored volume {} no longer has, in {}", name_.volume,
+                           files_.path()),
+               Advice::decision({AdviceStep::on_machine("cd {}", {files_.path()}),
+                                 AdviceStep::on_machine("cp --sparse=always data.img readable.img"),
+                                 AdviceStep::on_machine("mount -o loop readable.img /mnt")},
+                                "if you need its data: copy that, then delete the directory")
+                   .on("that machine")});
     else
       problems_.resolve("");
     if (!acted.ok()) co_await context_.clock.sleep_for(kPoll);
@@ -166,8 +168,7 @@ rt::Task<Result<void>> CopyWorker::inspect(bool is_left_over) {
     problems_.report(kUnsafeStorage,
                      {"", "MirrorProblem",
                       fmt::format("a power cut can damage its copy of the mirrored volume {}: {}",
-                                  name_.volume, found_.durable.error().message()),
-                      ""});
+                                  name_.volume, found_.durable.error().message())});
   if (found_.is_broken && !seen_.is_broken)
     kLog.warn("a copy of a mirrored volume is not used, because a file is missing, malformed or too short",
               "path", files_.path());

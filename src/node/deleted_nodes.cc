@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "mk/api/resource.h"
+#include "mk/base/finding_reasons.h"
 #include "mk/base/log.h"
 
 namespace mk::node {
@@ -65,16 +66,16 @@ void DeletedNodes::note_deletion(const std::string& name) {
   running_deleted_at_ = now;
 }
 
-std::vector<doctor::Finding> DeletedNodes::findings() const {
-  std::vector<doctor::Finding> out;
+std::vector<Finding> DeletedNodes::findings() const {
+  std::vector<Finding> out;
   for (const api::Object secret : claims_.all()) {
     const auto claim = apiserver::read_node_claim(secret);
     if (!claim.held || !servers_.find(claim.server)) continue;
-    out.push_back({"server " + claim.name,
-                   "its Node was deleted together with that of another running server, so it stays a member",
-                   "mk members remove " + std::to_string(claim.server) +
-                       "    # or restart mk there, which creates the Node again",
-                   "RemovalHeld"});
+    out.push_back(
+        {"server " + claim.name, "RemovalHeld",
+         "its Node was deleted together with that of another running server, so it stays a member",
+         Advice::decision({AdviceStep::on_cluster("mk members remove {}", {std::to_string(claim.server)})},
+                          "if it is to leave; otherwise restart mk there, which creates the Node again")});
   }
   return out;
 }

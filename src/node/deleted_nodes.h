@@ -23,7 +23,7 @@ class DeletedNodes {
                rt::Group& group);
 
   // For `mk doctor`: the servers that wait for `mk members remove`.
-  std::vector<doctor::Finding> findings() const;
+  std::vector<Finding> findings() const;
 
  private:
   struct Pending {

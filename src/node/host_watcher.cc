@@ -5,6 +5,7 @@
 
 #include "check/range_conflicts.h"
 #include "mk/base/files.h"
+#include "mk/base/finding_reasons.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
 #include "mk/firewall/backends.h"
@@ -98,7 +99,7 @@ void HostWatcher::check_ranges() {
                          {"", "RangeConflict",
                           each.text + ", so the machines of that network get no answers; give that "
                                       "device another network, because a cluster's ranges cannot change",
-                          "ip address    # on that machine"});
+                          Advice::next_step(AdviceStep::on_machine("ip address")).on("that machine")});
     }
   for (const std::string& former : std::exchange(conflicts_, present))
     if (std::ranges::count(present, former) == 0) problems_.resolve(former);

@@ -7,6 +7,7 @@
 
 #include "mk/base/advice.h"
 #include "mk/base/files.h"
+#include "mk/base/finding_reasons.h"
 #include "mk/base/ip.h"
 #include "mk/base/log.h"
 #include "mk/base/removal.h"
@@ -137,7 +138,7 @@ void PeerFinder::note_reset_source(bool leaderless) {
                                 "and this one {} log up to entry {}",
                                 host_of(best->self.address), best->intact ? "an intact" : "a damaged",
                                 best->last_index, own.intact ? "an intact" : "a damaged", own.last_index),
-                    "mk doctor    # on that server"});
+                    Advice::next_step(AdviceStep::on_machine("mk doctor")).on("that server")});
 }
 
 // Only a reset uses the file, so fetching it decides nothing.

@@ -18,11 +18,11 @@
 namespace mk::node {
 namespace {
 
-Result<int> launch_unless_missing(const Findings& missing, Isolation isolation,
+Result<int> launch_unless_missing(const CheckResults& missing, Isolation isolation,
                                   const std::vector<std::string>& words) {
   if (missing.empty()) return launch_in_namespaces(isolation, words);
   std::string text = "this user lacks what rootless mode needs";
-  for (const Finding& each : missing) {
+  for (const CheckResult& each : missing) {
     text += "\n  " + each.subject + ": " + each.text;
     if (!each.cure.empty()) text += "\n      " + each.cure;
   }
@@ -60,13 +60,13 @@ int run_rootless_server(const instance::Options& options, const std::vector<std:
 // The usual checks run in the namespaces, where no port is taken.
 int run_rootless_check(const instance::Options& options, const std::vector<std::string>& words,
                        bool is_json) {
-  Findings missing = missing_for_rootless_node(options);
-  if (Finding port = check_api_port(options); port.mark == Finding::Mark::kMissing)
+  CheckResults missing = missing_for_rootless_node(options);
+  if (CheckResult port = check_api_port(options); port.mark == CheckResult::Mark::kMissing)
     missing.push_back(std::move(port));
   if (missing.empty()) {
     const auto launched = launch_in_namespaces(Isolation::kNode, words);
     if (launched.ok()) return *launched;
-    missing.push_back({Finding::Mark::kMissing, "rootless", launched.error().message(), ""});
+    missing.push_back({CheckResult::Mark::kMissing, "rootless", launched.error().message(), ""});
   }
   CheckReport report(is_json);
   report.add(missing);

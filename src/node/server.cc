@@ -225,7 +225,7 @@ rt::Task<Result<void>> ServerRole::enter_cluster() {
                                          std::move(self)));
     }
   }
-  co_return co_await wait_for_quorum(process_, *store_);
+  co_return co_await wait_for_quorum(process_, *store_, options_.peer_port);
 }
 
 apiserver::Certificates ServerRole::certificates() const {

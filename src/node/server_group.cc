@@ -38,7 +38,8 @@ rt::Task<> warn_of_quorum(rt::Clock& clock, const quorum::ReplicatedStore& store
     if (!std::exchange(had_two, has_two) && has_two) kLog.warn(doctor::kTwoServers);
     leaderless = status.leader == 0 && !status.rebuilding ? leaderless + 1 : 0;
     if (leaderless == 2)
-      kLog.error("the cluster has no leader; start the other servers", "last_resort", doctor::kQuorumCure);
+      kLog.error("the cluster has no leader; start the other servers", "last_resort",
+                 render(doctor::reset_advice(), {}).line());
   }
 }
 

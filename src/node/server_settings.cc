@@ -7,6 +7,7 @@
 #include "mk/api/resource.h"
 #include "mk/api/views/corev1.h"
 #include "mk/api/views/networkingv1.h"
+#include "mk/base/finding_reasons.h"
 #include "mk/base/log.h"
 #include "mk/instance/host.h"
 #include "mk/podnetwork/pod_network.h"
@@ -67,8 +68,8 @@ rt::Task<Result<std::vector<std::string>>> ServerSettings::range_mismatches() {
   co_return out;
 }
 
-rt::Task<std::vector<doctor::Finding>> ServerSettings::invalid_ranges() {
-  std::vector<doctor::Finding> out;
+rt::Task<std::vector<Finding>> ServerSettings::invalid_ranges() {
+  std::vector<Finding> out;
   if (options_.flannel_backend == podnetwork::kNetworkPlugins) co_return out;
   client::ListOptions cached;
   cached.resource_version = "0";
@@ -78,10 +79,12 @@ rt::Task<std::vector<doctor::Finding>> ServerSettings::invalid_ranges() {
     const api::Object& node = *std::ranges::find(nodes->items, name, &api::Object::name);
     const bool is_server = node.find_label("node-role.kubernetes.io/control-plane").has_value();
     out.push_back(
-        {"node " + name, problem + ", so no other node reaches its pods",
-         "mk kubectl delete node " + name + "    # it gets a valid range when it registers again" +
-             (is_server ? "; with several servers this removes the server, which must then rejoin" : ""),
-         "InvalidPodRange"});
+        {"node " + name, "InvalidPodRange", problem + ", so no other node reaches its pods",
+         Advice::decision(
+             {AdviceStep::on_cluster("mk kubectl delete node {}", {name})},
+             std::string("it gets a valid range when it registers again") +
+                 (is_server ? "; with several servers this removes the server, which must then rejoin"
+                            : ""))});
   }
   co_return out;
 }
@@ -110,24 +113,26 @@ void ServerSettings::require_restart(const std::string& what, const Error& why) 
   restart_reason_ = "mk cannot use " + what + " without a restart: " + why.message();
 }
 
-rt::Task<std::vector<doctor::Finding>> ServerSettings::findings() {
+rt::Task<std::vector<Finding>> ServerSettings::findings() {
   const std::string machine = "machine " + instance::host_name();
-  std::vector<doctor::Finding> out;
+  std::vector<Finding> out;
+  const auto restart = [](const char* condition) {
+    return Advice::next_step(AdviceStep::restart_mk(), condition);
+  };
   out.reserve(recalled_.ignored.size());
   for (const std::string& flag : recalled_.ignored)
-    out.push_back({machine, flag + " as the cluster has stored it, so the flag has no effect",
-                   "systemctl restart mk    # after you removed that setting", "SettingIgnored"});
+    out.push_back({machine, "SettingIgnored",
+                   flag + " as the cluster has stored it, so the flag has no effect",
+                   restart("after you removed that setting")});
   if (const std::string ignored = ignored_network_flag(options_); !ignored.empty())
-    out.push_back(
-        {machine, ignored, "systemctl restart mk    # after you removed that setting", "SettingIgnored"});
+    out.push_back({machine, "SettingIgnored", ignored, restart("after you removed that setting")});
   if (!restart_reason_.empty())
-    out.push_back(
-        {machine, restart_reason_, "systemctl restart mk    # after you removed the cause", "RestartDue"});
+    out.push_back({machine, "RestartDue", restart_reason_, restart("after you removed the cause")});
   for (const auto& [kind, token] :
        {std::pair("server", &files_.token), std::pair("agent", &files_.agent_token)})
     if (!instance::check_new_token("", *token).ok())
-      out.push_back({"cluster", fmt::format("the {} token is short enough to be guessed", kind),
-                     fmt::format("mk token rotate {}", kind), "WeakToken"});
+      out.push_back({"cluster", "WeakToken", fmt::format("the {} token is short enough to be guessed", kind),
+                     Advice::next_step(AdviceStep::on_cluster("mk token rotate {}", {kind}))});
   if (admin_ == nullptr) co_return out;
   if (recalled_.were_stored) {
     std::ranges::move(co_await invalid_ranges(), std::back_inserter(out));
@@ -135,9 +140,8 @@ rt::Task<std::vector<doctor::Finding>> ServerSettings::findings() {
   }
   const auto mismatches = co_await range_mismatches();
   for (const std::string& text : mismatches.value_or(std::vector<std::string>()))
-    out.push_back({machine, text,
-                   "systemctl restart mk    # after you gave that setting its first value again",
-                   "SettingChanged"});
+    out.push_back(
+        {machine, "SettingChanged", text, restart("after you gave that setting its first value again")});
   co_return out;
 }
 

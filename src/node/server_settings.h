@@ -25,11 +25,11 @@ class ServerSettings {
   rt::Task<> store(client::Client& admin);
   // Logs and reports a change that the running server could not apply.
   void require_restart(const std::string& what, const Error& why);
-  rt::Task<std::vector<doctor::Finding>> findings();
+  rt::Task<std::vector<Finding>> findings();
 
  private:
   rt::Task<Result<std::vector<std::string>>> range_mismatches();
-  rt::Task<std::vector<doctor::Finding>> invalid_ranges();
+  rt::Task<std::vector<Finding>> invalid_ranges();
 
   instance::Options& options_;
   const instance::NetworkSettings& network_;

@@ -67,7 +67,7 @@ rt::Task<Result<void>> WitnessRole::start() {
   tasks_.spawn("follow the address", follow_addresses(*process_.clock, options_, network_, own_,
                                                       [this] { return announce_address(); }));
   if (!group_->is_member() && !store_->status().rebuilding) MK_CO_TRY(co_await ask_to_join());
-  MK_CO_TRY(co_await wait_for_quorum(process_, *store_));
+  MK_CO_TRY(co_await wait_for_quorum(process_, *store_, options_.peer_port));
   if (!options_.token.empty())
     kLog.warn(
         "this witness has joined; remove the server token from its settings, because that gives access "

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "mk/base/finding_reasons.h"
 #include "mk/base/ip.h"
 #include "mk/base/release.h"
 #include "mk/base/version.h"
@@ -21,8 +22,9 @@ void WitnessReleases::check(const quorum::PeerLinks& links) {
         {"witness " + host_of(peer.address), "WitnessBehind",
          fmt::format("the witness runs {}, and this server runs {}; a Plan upgrades no witness",
                      release.empty() ? "an earlier release" : release, kVersion),
-         fmt::format("mk members    # when all servers are up, run the install script of {} on the witness",
-                     kVersion)});
+         Advice::next_step(
+             AdviceStep::on_cluster("mk members"),
+             fmt::format("when all servers are up, run the install script of {} on the witness", kVersion))});
   }
   for (const std::string& id : behind_)
     if (!behind.contains(id)) problems_.resolve(id);

@@ -1,6 +1,7 @@
 #include "mk/proxy/virtual_ip.h"
 
 #include "claims.h"
+#include "mk/base/finding_reasons.h"
 #include "mk/base/log.h"
 #include "mk/base/problems.h"
 
@@ -29,8 +30,10 @@ rt::Task<> hold_virtual_ip(rt::Clock& clock, IpAddress address, std::function<St
       if (const std::string why = claims.complaint(address); why.empty())
         problems.resolve("");
       else
-        problems.report("", {"", "VirtualIPLost", "this server cannot hold the virtual IP: " + why,
-                             "ip neigh    # then stop the other holder, or choose another --virtual-ip"});
+        problems.report("",
+                        {"", "VirtualIPLost", "this server cannot hold the virtual IP: " + why,
+                         Advice::next_step(AdviceStep::on_machine("ip neigh"),
+                                           "then stop the other holder, or choose another --virtual-ip")});
       claims.set({{address, static_cast<int>(standing())}}, clock.mono());
       claims.look(clock.mono());
       co_await clock.sleep_for(Claims::kEvery);

@@ -4,6 +4,7 @@
 
 #include "mk/api/resource.h"
 #include "mk/base/files.h"
+#include "mk/base/finding_reasons.h"
 #include "mk/base/log.h"
 #include "mk/base/sys.h"
 #include "mk/instance/health_notes.h"
@@ -135,7 +136,7 @@ void SnapshotUploader::report(const Result<std::string>& outcome) {
   if (failing_)
     problems_.report(
         "", {"", "BucketFailing", "snapshots do not reach the S3 bucket: " + outcome.error().message(),
-             "mk snapshot save    # after you removed the cause"});
+             Advice::next_step(AdviceStep::on_cluster("mk snapshot save"), "after you removed the cause")});
   else
     problems_.resolve("");
   metrics_.set(kBucketFailing, "", failing_ ? 1 : 0);

@@ -32,6 +32,7 @@ struct Finding {
 
   // The reason that users see, and that `mk doctor -o json` calls `reason`.
   const std::string& shown_reason() const { return cited_reason.empty() ? reason : cited_reason; }
+  std::string summary() const { return shown_reason() + ": " + what; }
   // The namespace of the subject; "" for a machine, the cluster, or an object without a namespace.
   std::string_view ns() const;
   bool operator==(const Finding&) const = default;
@@ -60,9 +61,9 @@ struct RenderedFinding {
 enum class ContainerOutput { kShown, kOmitted };
 RenderedFinding render(const Finding& finding, const AdviceReader& reader, ContainerOutput output);
 
-// The first line of a foreign text, in about 300 bytes, without a final full stop. It has no backquote, so it
-// cannot pass for a command of mk.
-std::string excerpt(std::string_view text);
+// The first line of a foreign text, without a final full stop, and without its middle if it is too long. It
+// has no backquote, so it cannot pass for a command of mk.
+std::string excerpt(std::string_view text, std::size_t bytes_max = 300);
 // The same between double quotes, which the text cannot close. Use it for whole messages.
 std::string quoted_text(std::string_view text);
 

@@ -4,15 +4,12 @@
 #include <string>
 #include <vector>
 
+#include "mk/base/finding.h"
+
 // Problems that last until their cause is removed. The log, `mk doctor`, the console and a metric show them.
 namespace mk {
 
-struct LastingProblem {
-  std::string about;  // "namespace shop"; "" for this machine
-  std::string reason, what;
-  std::string cure;  // "": the command that shows mk's log
-  bool operator==(const LastingProblem&) const = default;
-};
+using LastingProblem = Finding;
 
 // The problems of one component, by a key of its choice. They end with it. One thread uses an instance.
 class ProblemReporter {
@@ -22,17 +19,18 @@ class ProblemReporter {
   ProblemReporter(const ProblemReporter&) = delete;
   ProblemReporter& operator=(const ProblemReporter&) = delete;
 
-  void report(const std::string& key, LastingProblem problem) const;
+  // A problem without advice gets the command that shows mk's log.
+  void report(const std::string& key, Finding problem) const;
   void resolve(const std::string& key) const;
 };
 
-std::vector<LastingProblem> open_problems();
+std::vector<Finding> open_problems();
 // mk_problems, in Prometheus' text format.
 std::string problem_metrics();
 
 // After each change the observer gets all problems of the process. It runs on the reporter's thread, one
 // call at a time.
-using ProblemObserver = std::function<void(const std::vector<LastingProblem>&)>;
+using ProblemObserver = std::function<void(const std::vector<Finding>&)>;
 void observe_problems(ProblemObserver observer);
 
 }  // namespace mk

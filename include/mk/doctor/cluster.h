@@ -7,7 +7,8 @@
 #include <vector>
 
 #include "mk/api/object.h"
-#include "mk/doctor/start_method.h"
+#include "mk/doctor/doctor.h"
+#include "mk/rt/clock.h"
 
 namespace mk::doctor {
 
@@ -52,9 +53,11 @@ class Cluster {
 
   std::vector<const Collection*> listed() const;
   std::string subject_of(const api::Object& object) const;
-  Reference reference_to(const api::Object& object) const;
+  Finding::Reference reference_to(const api::Object& object) const;
   // The body at a path, such as the end of a log; "" until it has been read, or if it cannot be.
   std::string_view detail(const std::string& path) const;
+  // Such a body as JSON, which is parsed once; null until it has been read.
+  const api::Json& parsed_detail(const std::string& path) const;
   // The names of collections and the paths of details that were asked for since the last call.
   std::set<std::string> take_wanted() { return std::exchange(wanted_, {}); }
 
@@ -69,6 +72,7 @@ class Cluster {
   std::map<std::string, std::string> names_by_kind_;
   std::map<std::string, api::Object, std::less<>> by_subject_, by_uid_;
   mutable std::set<std::string> wanted_;
+  mutable std::map<std::string, api::Json> parsed_details_;
 };
 
 }  // namespace mk::doctor

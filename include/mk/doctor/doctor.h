@@ -1,45 +1,26 @@
 #pragma once
 
-#include <optional>
 #include <string>
 #include <vector>
 
 #include "mk/api/json.h"
-#include "mk/rt/clock.h"
+#include "mk/base/finding.h"
 
-// What is wrong with a cluster. mk/doctor/examine.h finds it.
+// Findings in JSON, and those that several modules make. mk/doctor/examine.h finds what is wrong.
 namespace mk::doctor {
 
-struct Reference {
-  std::string api_version, kind, resource, ns, name;
-};
-
-inline constexpr std::string_view kCommentMark = "    # ";  // between a command and its comment
-
-struct Finding {
-  std::string about;        // "pod shop/front", "node van-2"
-  std::string what;         // one sentence
-  std::string cure;         // one command
-  std::string reason = {};  // Kubernetes' own where it has one: "CrashLoopBackOff"
-  bool repairs = false;     // the command, as it is, removes the cause
-  std::optional<Reference> object = {};
-  std::vector<Reference> alike = {};       // further objects with the same finding
-  std::vector<Finding> consequences = {};  // they have no command
-
-  std::string summary() const { return reason.empty() ? what : reason + ": " + what; }
-};
-
-api::JsonArray findings_json(const std::vector<Finding>& findings);
+// The items of `mk doctor -o json` and of kHealthPath.
+api::JsonArray findings_json(const std::vector<Finding>& findings, const AdviceReader& reader = {});
+// Reads such an item of any release, without its objects and consequences. Its command is taken as it is, so
+// the item must come from a server or from this machine.
+Finding finding_from_json(const api::Json& item);
 
 inline constexpr const char* kHealthPath =
     "/mk/v1/health";  // {"items": findings about that server's machine}
 inline constexpr const char* kTwoServers =
     "the cluster has two servers, so the loss of either stops all writes; add a third server or a witness, "
     "or remove one";
-inline constexpr const char* kQuorumCure =
-    "mk server --cluster-reset    # with mk stopped, on a server with an intact store, and only if the "
-    "others "
-    "are lost or damaged";
+Advice reset_advice();  // the last resort after a lost quorum
 
 // One finding for each line, which names a setting that asks for protection and is not in force.
 std::vector<Finding> unapplied_protections(const std::string& machine, std::string_view lines);

@@ -1,19 +1,19 @@
 #pragma once
 
 #include "mk/doctor/doctor.h"
-#include "mk/doctor/start_method.h"
+
 #include "mk/instance/options.h"
 
 // What `mk doctor` can find out about a machine without the API. All of it blocks.
 namespace mk::node {
 
 // Disks, damaged stores, and the notes of the mk that has this data directory.
-std::vector<doctor::Finding> examine_machine(const instance::Options& options);
+std::vector<Finding> examine_machine(const instance::Options& options);
 
 // The answer of doctor::kHealthPath: that, `more`, and the age of snapshots, which needs the server's own
 // options.
 api::Json server_health(const instance::Options& options, std::int64_t now_seconds,
-                        std::vector<doctor::Finding> more);
+                        std::vector<Finding> more);
 
 int check_as_json(instance::Options options);  // `mk check -o json`
 
@@ -23,6 +23,6 @@ std::vector<std::string> changed_start_inputs(const std::string& data_dir);  // 
 
 void note_start_method();
 // How mk was last started with this data directory; before its first start, how this machine starts services.
-doctor::StartMethod start_method(const std::string& data_dir);
+StartMethod start_method(const std::string& data_dir);
 
 }  // namespace mk::node

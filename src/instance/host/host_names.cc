@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "mk/base/finding_reasons.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
 #include "mk/instance/network_settings.h"
@@ -36,7 +37,7 @@ void report_malformed_names(const Options& options, const ProblemReporter& probl
           "--{} \"{}\" is not {}; write it without a scheme, a port or quotation marks, and restart mk",
           rule.setting, value, rule.takes_names ? "a host name in ASCII or an IP address" : "an IP address");
       Log("node").warn("a setting has a malformed value", "why", what);
-      problems.report(what, {"", "MalformedSetting", what, ""});
+      problems.report(what, {"", "MalformedSetting", what});
     }
 }
 

@@ -5,6 +5,7 @@
 
 #include "mk/api/encoding.h"
 #include "mk/base/files.h"
+#include "mk/base/finding_reasons.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
 #include "mk/base/sys.h"
@@ -74,12 +75,12 @@ void ImageFolder::remember() const {
     kLog.warn("cannot save which tarballs were imported", "error", written.error().message());
 }
 
-void ImageFolder::report(const std::string& path, std::string reason, std::string what) const {
+void ImageFolder::report(const std::string& path, const FindingReason& reason, std::string what) const {
   if (!file_exists(path)) return;  // it was removed meanwhile, so nothing would resolve the problem
-  problems_.report(path,
-                   {"", std::move(reason), std::move(what),
-                    fmt::format("touch '{}'    # on that machine, to try again once the cause is removed",
-                                replace_all(path, "'", "'\\''"))});
+  problems_.report(path, {"", reason, std::move(what),
+                          Advice::next_step(AdviceStep::on_machine("touch {}", {path}),
+                                            "to try again once the cause is removed")
+                              .on("that machine")});
 }
 
 rt::Task<> ImageFolder::run() {

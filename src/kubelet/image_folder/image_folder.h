@@ -27,7 +27,7 @@ class ImageFolder {
   rt::Task<> pull_lists();
   rt::Task<bool> pull_list(std::string path);
   rt::Task<bool> whole(std::string path);
-  void report(const std::string& path, std::string reason, std::string what) const;
+  void report(const std::string& path, const FindingReason& reason, std::string what) const;
   Tarballs remembered() const;
   void remember() const;
 

@@ -5,6 +5,7 @@
 #include "context/events.h"
 #include "mk/api/node_annotations.h"
 #include "mk/api/resource.h"
+#include "mk/base/finding_reasons.h"
 #include "mk/base/log.h"
 #include "mk/rt/backoff.h"
 #include "node/node_object.h"
@@ -95,9 +96,13 @@ void NetworkMonitor::record(NetworkVerdict verdict) {
   if (const auto mark = verdict.message.find(api::kRemedyMark); mark == std::string::npos) {
     problems_.resolve("firewall");
   } else {
-    problems_.report("firewall",
-                     {"node " + context_.options.node_name, verdict.reason, verdict.message.substr(0, mark),
-                      verdict.message.substr(mark + api::kRemedyMark.size()) + "    # on that machine"});
+    const Advice remedy = parse_advice(verdict.message.substr(mark + api::kRemedyMark.size()));
+    problems_.report(
+        "firewall",
+        finding_with_reported_reason(
+            "node " + context_.options.node_name, verdict.reason, "PodUnreachable",
+            verdict.message.substr(0, mark),
+            Advice::decision(remedy.steps, "if its firewall may admit that traffic").on("that machine")));
   }
   verdict_ = std::move(verdict);
   publish_();

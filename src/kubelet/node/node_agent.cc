@@ -196,8 +196,8 @@ rt::Task<> NodeAgent::run_trial() {
 rt::Task<> NodeAgent::run_disk_check() {
   while (true) {
     co_await context_.clock.sleep_for(kLook);
-    const bool is_suspect = disk_error_ != 0 || std::ranges::count(open_problems(), "NodeStateNotSaved",
-                                                                   &LastingProblem::reason) > 0;
+    const bool is_suspect =
+        disk_error_ != 0 || std::ranges::count(open_problems(), "NodeStateNotSaved", &Finding::reason) > 0;
     auto probe = [dir = context_.options.data_dir, is_suspect] {
       const int found = is_suspect ? host::probe_write(dir) : host::probe_write_access(dir);
       return host::is_disk_failure(found) ? found : 0;

@@ -28,10 +28,10 @@
 namespace mk::node {
 namespace {
 
-using Mark = Finding::Mark;
+using Mark = CheckResult::Mark;
 
 // A kernel that refuses a call cannot show what it has. scripts/lib/place.sh has the same rules.
-Findings check_privileges() {
+CheckResults check_privileges() {
   __user_cap_header_struct header{_LINUX_CAPABILITY_VERSION_3, 0};
   __user_cap_data_struct sets[_LINUX_CAPABILITY_U32S_3] = {};
   constexpr unsigned kNeeded = CAP_TO_MASK(CAP_SYS_ADMIN) | CAP_TO_MASK(CAP_NET_ADMIN);
@@ -47,11 +47,12 @@ Findings check_privileges() {
 }
 
 // These are notes, because the device may belong to a k3s that is about to be migrated.
-Findings check_range_overlaps(const instance::Options& options, const instance::NetworkSettings& network) {
+CheckResults check_range_overlaps(const instance::Options& options,
+                                  const instance::NetworkSettings& network) {
   const auto devices = netlink::network_devices();
   const std::string own = options.node_ip.empty() ? instance::routed_address(network.service.front().family())
                                                   : options.node_ip.front();
-  Findings out;
+  CheckResults out;
   const auto check = [&](const char* flag, const std::vector<IpRange>& ranges) {
     for (const RangeConflict& each : find_range_conflicts(flag, ranges, devices, own))
       out.push_back({Mark::kNote, "ranges",
@@ -73,7 +74,7 @@ class Check : public instance::OneOff {
 
   rt::Task<> run() {
     CheckReport report(is_json_);
-    const auto tell = [&report](const Findings& findings) { report.add(findings); };
+    const auto tell = [&report](const CheckResults& findings) { report.add(findings); };
     if (!options_.witness && !is_rootless()) tell(check_privileges());
     if (is_rootless())
       tell(
@@ -101,27 +102,27 @@ class Check : public instance::OneOff {
   }
 
  private:
-  rt::Task<Findings> check_containers() {
+  rt::Task<CheckResults> check_containers() {
     const bool had_folder = file_exists(options_.data_dir);
     instance::Options apart = options_;
     apart.data_dir += "/check";
     apart.root_cgroup += apart.root_cgroup.empty() ? "mk-check" : "/mk-check";
     auto settings = instance::runtime_options(apart, "check");
     settings.memory_dir.clear();  // the trial container does not use it
-    Findings out = co_await run_container(settings);
+    CheckResults out = co_await run_container(settings);
     if (auto removed = runtime::remove_leftovers(settings); !removed.ok()) note("leftovers", removed.error());
     if (auto removed = remove_tree(had_folder ? apart.data_dir : options_.data_dir); !removed.ok())
       note("folder", removed.error());
     co_return out;
   }
 
-  rt::Task<Findings> run_container(const runtime::NodeRuntimeOptions& settings) {
+  rt::Task<CheckResults> run_container(const runtime::NodeRuntimeOptions& settings) {
     auto runtime = runtime::make_node_runtime(process_.loop, *process_.clock, process_.pool, settings);
-    if (!runtime.ok()) co_return Findings{{Mark::kMissing, "containers", runtime.error().message(), ""}};
+    if (!runtime.ok()) co_return CheckResults{{Mark::kMissing, "containers", runtime.error().message(), ""}};
     const auto ran = co_await runtime->trial->run();
     co_await runtime->trial->clean_up();
-    if (!ran.ok()) co_return Findings{{Mark::kMissing, "containers", ran.error().message(), ""}};
-    Findings out{{Mark::kOk, "containers", "one ran", ""}};
+    if (!ran.ok()) co_return CheckResults{{Mark::kMissing, "containers", ran.error().message(), ""}};
+    CheckResults out{{Mark::kOk, "containers", "one ran", ""}};
     if (const auto ignored = runtime->trial->ignored_limits(); !ignored.empty())
       out.push_back({Mark::kNote, "limits", ignored, ""});
     else

@@ -35,14 +35,14 @@ TEST_CASE("a process's service stands in its cgroups") {
 }
 
 TEST_CASE("a name that many machines have from their image is told of") {
-  CHECK(node::check_name("shop-7").mark == node::Finding::Mark::kOk);
+  CHECK(node::check_name("shop-7").mark == node::CheckResult::Mark::kOk);
   for (const char* common : {"raspberrypi", "localhost", ""})
-    CHECK(node::check_name(common).mark == node::Finding::Mark::kNote);
+    CHECK(node::check_name(common).mark == node::CheckResult::Mark::kNote);
 }
 
 TEST_CASE("a kernel that is older than the oldest supported one gets a note") {
   for (const char* release : {"5.10.120-tegra", "5.15.0", "6.1.0-37-amd64", "10.0"})
-    CHECK(node::check_kernel_version(release).mark == node::Finding::Mark::kOk);
+    CHECK(node::check_kernel_version(release).mark == node::CheckResult::Mark::kOk);
   for (const char* release : {"4.9.337-tegra", "4.18.0-553.el8_10.x86_64", "5.4+"})
-    CHECK(node::check_kernel_version(release).mark == node::Finding::Mark::kNote);
+    CHECK(node::check_kernel_version(release).mark == node::CheckResult::Mark::kNote);
 }

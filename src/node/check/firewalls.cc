@@ -5,7 +5,7 @@
 
 namespace mk::node {
 
-Findings check_host_firewall(IpFamily family) {
+CheckResults check_host_firewall(IpFamily family) {
   using firewall::ForeignChain;
   using Kind = firewall::Traffic::Kind;
   const char* subject = family == IpFamily::kV4 ? "host firewall" : "IPv6 firewall";
@@ -15,14 +15,14 @@ Findings check_host_firewall(IpFamily family) {
     return !chain.denies_by_default || chain.names_pod_bridge ||
            chain.tool == ForeignChain::Tool::kIptables || chain.tool == ForeignChain::Tool::kUfw;
   });
-  Findings out;
+  CheckResults out;
   for (const Kind kind : {Kind::kForwardedFromPods, Kind::kFromPodsToNode})
     if (const auto found = firewall::diagnose(host, {kind, family});
         found && (out.empty() || out[0].cure != found->command))
-      out.push_back({Finding::Mark::kNote, subject, found->cause, found->command});
+      out.push_back({CheckResult::Mark::kNote, subject, found->cause, found->command});
   if (out.empty())
     out.push_back(
-        {Finding::Mark::kOk, subject, "no nftables chain denies the traffic of pods by default", ""});
+        {CheckResult::Mark::kOk, subject, "no nftables chain denies the traffic of pods by default", ""});
   return out;
 }
 

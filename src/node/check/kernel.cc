@@ -18,18 +18,18 @@ namespace {
 constexpr std::pair<std::int64_t, std::int64_t> kOldestKernel{5, 10};
 
 // A feature without which mk runs, and what its absence costs.
-Finding optional_feature(const char* subject, bool present, const char* use, const char* option,
-                         const char* consequence) {
-  if (present) return {Finding::Mark::kOk, subject, use, ""};
-  return {Finding::Mark::kNote, subject, std::string("this kernel lacks ") + option + ", so " + consequence,
-          ""};
+CheckResult optional_feature(const char* subject, bool present, const char* use, const char* option,
+                             const char* consequence) {
+  if (present) return {CheckResult::Mark::kOk, subject, use, ""};
+  return {CheckResult::Mark::kNote, subject,
+          std::string("this kernel lacks ") + option + ", so " + consequence, ""};
 }
 
 // A kernel that has filters tries to read the null program.
-Finding check_seccomp() {
+CheckResult check_seccomp() {
   if (::prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, nullptr, 0, 0) != 0 && errno == EFAULT)
-    return {Finding::Mark::kOk, "seccomp", "filters are supported", ""};
-  return {Finding::Mark::kMissing, "seccomp",
+    return {CheckResult::Mark::kOk, "seccomp", "filters are supported", ""};
+  return {CheckResult::Mark::kMissing, "seccomp",
           "this kernel lacks CONFIG_SECCOMP_FILTER, which mk needs to unpack images and to serve DNS", ""};
 }
 
@@ -39,14 +39,14 @@ bool kernel_lists_connections() {
 
 }  // namespace
 
-Finding check_kernel_version(std::string_view release) {
+CheckResult check_kernel_version(std::string_view release) {
   const auto parts = split(release.substr(0, release.find_first_not_of("0123456789.")), '.');
   const auto number = [&parts](std::size_t at) {
     return at < parts.size() ? parse_int(parts[at]).value_or(0) : 0;
   };
   const std::string name = "Linux " + std::string(release);
-  if (std::pair(number(0), number(1)) >= kOldestKernel) return {Finding::Mark::kOk, "kernel", name, ""};
-  return {Finding::Mark::kNote, "kernel",
+  if (std::pair(number(0), number(1)) >= kOldestKernel) return {CheckResult::Mark::kOk, "kernel", name, ""};
+  return {CheckResult::Mark::kNote, "kernel",
           name + " is older than " + std::to_string(kOldestKernel.first) + "." +
               std::to_string(kOldestKernel.second) + ", the oldest kernel that mk is tested on",
           ""};
@@ -59,7 +59,7 @@ bool kernel_has_nf_tables() {
   return changes.commit().ok() && netlink::remove_filter_table(IpFamily::kV4, kTable).ok();
 }
 
-Findings check_kernel() {
+CheckResults check_kernel() {
   utsname system{};
   ::uname(&system);
   return {check_kernel_version(system.release),

@@ -2,15 +2,15 @@
 
 #include <string_view>
 
-#include "check/finding.h"
+#include "check/check_result.h"
 
 // What `mk check` says of the kernel's version and optional features. Blocking.
 namespace mk::node {
 
 // `release`: as `uname -r` prints it.
-Finding check_kernel_version(std::string_view release);
+CheckResult check_kernel_version(std::string_view release);
 // Requires root, and that the kernel's modules have been loaded.
-Findings check_kernel();
+CheckResults check_kernel();
 bool kernel_has_nf_tables();
 
 }  // namespace mk::node

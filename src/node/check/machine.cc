@@ -24,7 +24,7 @@
 namespace mk::node {
 namespace {
 
-using Mark = Finding::Mark;
+using Mark = CheckResult::Mark;
 
 constexpr std::uint64_t kMiB = 1 << 20;
 constexpr std::uint64_t kMemoryMin = 256 * kMiB;  // of the machine: mk, a few small pods and the system
@@ -68,13 +68,13 @@ std::string in_megabytes(std::uint64_t bytes) {
   return std::to_string(bytes / kMiB) + " MiB";
 }
 
-Finding at_least(const std::string& subject, std::uint64_t there, std::uint64_t needed,
-                 const std::string& why) {
+CheckResult at_least(const std::string& subject, std::uint64_t there, std::uint64_t needed,
+                     const std::string& why) {
   if (there >= needed) return {Mark::kOk, subject, in_megabytes(there), ""};
   return {Mark::kNote, subject, "only " + in_megabytes(there) + ": " + why, ""};
 }
 
-Finding check_port(int port, const std::string& what, const std::string& flag) {
+CheckResult check_port(int port, const std::string& what, const std::string& flag) {
   const std::string subject = "port " + std::to_string(port);
   const PortOwner owner = port_owner(port);
   if (owner.pid == 0) return {Mark::kOk, subject, "free for " + what, ""};
@@ -97,20 +97,20 @@ std::string install_command(const std::string& package) {
   return "";
 }
 
-Findings check_programs(const runtime::NodeRuntimeOptions& options) {
+CheckResults check_programs(const runtime::NodeRuntimeOptions& options) {
   const std::string runtime = runtime::find_runtime(options).value_or("");
-  Findings out;
+  CheckResults out;
   for (const auto& [program, found] :
        {std::pair<std::string, std::string>{runtime.ends_with("/crun") ? "crun" : "runc", runtime},
         {"iptables", rt::find_program("iptables-restore")}}) {
     out.push_back(found.empty()
-                      ? Finding{Mark::kMissing, program, "is not installed", install_command(program)}
-                      : Finding{Mark::kOk, program, found, ""});
+                      ? CheckResult{Mark::kMissing, program, "is not installed", install_command(program)}
+                      : CheckResult{Mark::kOk, program, found, ""});
   }
   return out;
 }
 
-Findings check_restic(const instance::Options& options) {
+CheckResults check_restic(const instance::Options& options) {
   const auto version = restic::installed_version();
   if (version.ok()) return {{Mark::kOk, "restic", rt::find_program("restic"), ""}};
   if (options.backup_destinations.empty() && options.join.empty()) return {};
@@ -119,7 +119,7 @@ Findings check_restic(const instance::Options& options) {
            install_command("restic")}};
 }
 
-Findings check_drbd(const instance::Options& options) {
+CheckResults check_drbd(const instance::Options& options) {
   if (options.rootless) return {};
   const auto usable = mirror::check_host();
   if (usable.ok()) return {{Mark::kOk, "DRBD", "this node can hold mirrored volumes", ""}};
@@ -127,7 +127,7 @@ Findings check_drbd(const instance::Options& options) {
            usable.error().is(Reason::kNotFound) ? install_command("drbd-utils e2fsprogs") : ""}};
 }
 
-Finding check_rules(IpFamily family) {
+CheckResult check_rules(IpFamily family) {
   const std::string subject = family == IpFamily::kV4 ? "firewall rules" : "IPv6 rules";
   if (!netlink::kernel_has(family))
     return {Mark::kMissing, subject, "this kernel has no IPv6, which --cluster-cidr requires", ""};
@@ -148,7 +148,7 @@ Finding check_rules(IpFamily family) {
   return {Mark::kOk, subject, "all rule types that Services use are supported", ""};
 }
 
-Finding check_network(const instance::Options& options, const std::vector<IpFamily>& families) {
+CheckResult check_network(const instance::Options& options, const std::vector<IpFamily>& families) {
   if (const auto known = podnetwork::pod_network_of(options.flannel_backend); !known.ok())
     return {Mark::kMissing, "pod network", known.error().message(), ""};
   const bool plugins = options.flannel_backend == podnetwork::kNetworkPlugins;
@@ -179,23 +179,23 @@ Finding check_network(const instance::Options& options, const std::vector<IpFami
           ""};
 }
 
-Finding check_api_port(const instance::Options& options) {
+CheckResult check_api_port(const instance::Options& options) {
   return check_port(options.https_listen_port, "the Kubernetes API", "--https-listen-port");
 }
 
-Findings check_ports(const instance::Options& options) {
+CheckResults check_ports(const instance::Options& options) {
   if (options.witness) return {check_port(options.peer_port, "the other servers", "--peer-port")};
   // Who joins is an agent, as a rule; another server finds its ports as free as the first one did.
   const bool server = options.join.empty();
-  Findings out;
+  CheckResults out;
   if (server) out.push_back(check_api_port(options));
   if (!server || !options.disable_agent)
     out.push_back(check_port(options.kubelet_port, "the kubelet", "--kubelet-port"));
   return out;
 }
 
-Findings check_room(const std::string& data_dir) {
-  Findings out;
+CheckResults check_room(const std::string& data_dir) {
+  CheckResults out;
   struct sysinfo machine {};
   if (::sysinfo(&machine) == 0)
     out.push_back(at_least("memory", std::uint64_t{machine.totalram} * machine.mem_unit, kMemoryMin,
@@ -209,14 +209,14 @@ Findings check_room(const std::string& data_dir) {
   return out;
 }
 
-Finding check_clock() {
+CheckResult check_clock() {
   timex state{};
   if (::adjtimex(&state) != TIME_ERROR) return {Mark::kOk, "clock", "synchronized by a time service", ""};
   return {Mark::kNote, "clock", "not synchronized; certificates and tokens need the correct time",
           rt::find_program("timedatectl").empty() ? "" : "timedatectl set-ntp true"};
 }
 
-Finding check_name(const std::string& host_name) {
+CheckResult check_name(const std::string& host_name) {
   if (std::find(kNamesOfMany.begin(), kNamesOfMany.end(), host_name) == kNamesOfMany.end())
     return {Mark::kOk, "name", host_name, ""};
   return {Mark::kNote, "name",

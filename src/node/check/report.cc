@@ -6,11 +6,11 @@
 
 namespace mk::node {
 
-void CheckReport::add(const Findings& findings) {
+void CheckReport::add(const CheckResults& findings) {
   constexpr const char* kWords[] = {"ok", "note", "MISSING"};
-  for (const Finding& each : findings) {
+  for (const CheckResult& each : findings) {
     const char* status = kWords[static_cast<int>(each.mark)];
-    is_complete_ &= each.mark != Finding::Mark::kMissing;
+    is_complete_ &= each.mark != CheckResult::Mark::kMissing;
     items_.push_back(api::JsonObject{{"status", api::text(to_lower(status))},
                                      {"about", api::text(each.subject)},
                                      {"what", api::text(each.text)},

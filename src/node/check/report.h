@@ -1,6 +1,6 @@
 #pragma once
 
-#include "check/finding.h"
+#include "check/check_result.h"
 #include "mk/api/json.h"
 
 namespace mk::node {
@@ -10,7 +10,7 @@ class CheckReport {
  public:
   explicit CheckReport(bool is_json) : is_json_(is_json) {}
 
-  void add(const Findings& findings);
+  void add(const CheckResults& findings);
   bool is_complete() const { return is_complete_; }  // nothing is missing so far
   void finish();
 

@@ -1,6 +1,7 @@
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <set>
@@ -9,6 +10,7 @@
 #include "mk/api/cron.h"
 #include "mk/base/advice.h"
 #include "mk/base/files.h"
+#include "mk/base/finding_reasons.h"
 #include "mk/base/strings.h"
 #include "mk/base/sys.h"
 #include "mk/host/write_probe.h"
@@ -23,47 +25,61 @@ namespace {
 
 constexpr std::uint64_t kFullDiskMiB = 64;  // below this no snapshot is saved
 
-doctor::Finding machine_finding(const char* reason, std::string what, std::string cure) {
-  return {"machine " + instance::host_name(), std::move(what), std::move(cure), reason};
+Finding machine_finding(const FindingReason& reason, std::string what, Advice advice) {
+  return {"machine " + instance::host_name(), reason, std::move(what), std::move(advice)};
 }
 
-std::optional<doctor::Finding> examine_disk(const std::string& directory) {
+Advice run_here(const char* pattern, AdviceStep::Values values = {}) {
+  return Advice::next_step(AdviceStep::on_machine(pattern, values));
+}
+
+Advice save_snapshot(const char* comment = "") {
+  return Advice::next_step(AdviceStep::on_cluster("mk snapshot save"), comment);
+}
+
+Advice rejoin_if(const char* condition) {
+  return Advice::decision(parse_advice(advice::kRejoin).steps, condition);
+}
+
+std::optional<Finding> examine_disk(const std::string& directory) {
   const std::string disk = "the disk of " + directory;
   const int error = host::probe_write(directory);
   struct statvfs space {};
   const bool has_size = sys::statvfs(directory, &space) == 0 && space.f_blocks > 0;
-  if (error == EROFS) return machine_finding("DiskReadOnly", disk + " is read-only", "dmesg | tail -n 50");
+  if (error == EROFS)
+    return machine_finding("DiskReadOnly", disk + " is read-only", run_here("dmesg | tail -n 50"));
   if (host::is_disk_failure(error))
     return machine_finding("DiskFailing", disk + " fails a write: " + std::strerror(error),
-                           "dmesg | tail -n 50");
+                           run_here("dmesg | tail -n 50"));
   if (has_size && (std::uint64_t{space.f_bavail} * space.f_frsize >> 20) < kFullDiskMiB)
     return machine_finding("DiskFull", disk + " has less than " + std::to_string(kFullDiskMiB) + " MiB free",
-                           "df -h " + directory);
+                           run_here("df -h {}", {directory}));
   if (error == ENOSPC || error == EDQUOT)
     return machine_finding("DiskFull", disk + " cannot create a file: " + std::strerror(error),
-                           "df -i " + directory);
+                           run_here("df -i {}", {directory}));
   return std::nullopt;
 }
 
 // Anyone who can write to the bucket chooses the name, so only a plain one becomes part of the command.
-doctor::Finding predecessor_finding(const std::string& location) {
+Finding predecessor_finding(const std::string& location) {
   const std::string name = location.substr(location.rfind('/') + 1);
   const bool is_plain = name.find_first_not_of(snapshots::kNameCharacters) == std::string::npos;
   return machine_finding(
       "OtherClustersSnapshots",
-      "this cluster was created empty beside the snapshots of another one, such as " + location +
+      "this cluster was created empty beside the snapshots of another one, such as " + excerpt(location) +
           ". mk never prunes them; if they are obsolete, run `mk snapshot delete`. If another server of that "
           "cluster is left, it has newer data than any snapshot, so do not restore: set --join and a current "
           "token, and run `" +
           advice::kRejoin + "`",
-      "systemctl stop mk && mk leave && mk snapshot restore --token-file TOKEN_FILE " +
-          (is_plain ? name : "NAME") +
-          " && systemctl start mk    # to continue that cluster, with its server token, if none of its "
-          "servers is left");
+      Advice::decision({AdviceStep::stop_mk(), AdviceStep::on_machine("mk leave"),
+                        AdviceStep::on_machine("mk snapshot restore --token-file TOKEN_FILE {}",
+                                               {is_plain ? name : "NAME"}),
+                        AdviceStep::start_mk()},
+                       "to continue that cluster, with its server token, if none of its servers is left"));
 }
 
 // One scheduled time may pass while the machine is off, so snapshots are old after the second.
-std::optional<doctor::Finding> examine_snapshot_age(const instance::Options& options, std::int64_t now) {
+std::optional<Finding> examine_snapshot_age(const instance::Options& options, std::int64_t now) {
   const auto schedule = api::CronSchedule::parse(options.snapshot_schedule_cron);
   struct stat created {};
   if (options.disable_snapshots || !schedule.ok() || sys::stat(options.paths().server_id(), &created) != 0)
@@ -81,59 +97,65 @@ std::optional<doctor::Finding> examine_snapshot_age(const instance::Options& opt
   return machine_finding("SnapshotOld",
                          "at least two scheduled snapshots are missing; " +
                              (saved ? "the newest is from " + newest : "this server has none"),
-                         "mk snapshot save");
+                         save_snapshot());
 }
 
-void examine_membership(const instance::Options& options, std::vector<doctor::Finding>& out) {
+void examine_membership(const instance::Options& options, std::vector<Finding>& out) {
   const std::string& data = options.data_dir;
   if (file_exists(options.paths().witness_state()))
     out.push_back(machine_finding(
         "OnlyWitnessIntact",
         "this server has lost its store, and of the other members only the witness answers with an intact "
         "one",
-        "systemctl stop mk && mk server --cluster-reset --cluster-reset-accept-losses && systemctl start mk"
-        "    # continues with the witness's store; only if the other servers are lost"));
+        Advice::decision({AdviceStep::stop_mk(),
+                          AdviceStep::on_machine("mk server --cluster-reset --cluster-reset-accept-losses"),
+                          AdviceStep::start_mk()},
+                         "continues with the witness's store; only if the other servers are lost")));
   else if (file_exists(options.paths().rebuilding_mark()))
     out.push_back(machine_finding(
         "StoreRebuilding",
         "this server has lost log entries, and does not vote until a leader has rebuilt its store",
-        "mk doctor    # on the other servers, after you have started them; do not reset this one"));
+        Advice::next_step(AdviceStep::on_machine("mk doctor"),
+                          "after you have started them; do not reset this one")
+            .on("the other servers")));
   else if (const auto why = instance::read_health_note(data, instance::HealthNote::kQuorum); !why.empty())
     out.push_back(
-        machine_finding("QuorumLost", "mk waits for the other servers: " + why, doctor::kQuorumCure));
+        machine_finding("QuorumLost", "mk waits for the other servers: " + why, doctor::reset_advice()));
   if (auto copy = instance::describe_copy(options.paths()); !copy.what.empty())
-    out.push_back({"cluster", std::move(copy.what), std::move(copy.promotion), "RunsAsCopy"});
+    out.push_back(
+        {"cluster", "RunsAsCopy", std::move(copy.what),
+         Advice::decision(parse_advice(copy.promotion).steps, parse_advice(copy.promotion).comment)});
   else if (const auto at = instance::read_health_note(data, instance::HealthNote::kFormerMembers);
            !at.empty())
-    out.push_back({"cluster", "servers from before a reset or a restore still run another cluster at " + at,
-                   "systemctl stop mk    # on each of them; then rejoin it", "FormerServersRunning"});
+    out.push_back({"cluster", "FormerServersRunning",
+                   "servers from before a reset or a restore still run another cluster at " + at,
+                   Advice::next_step(AdviceStep::stop_mk(), "then rejoin it").on("each of them")});
   if (const auto at = instance::read_health_note(data, instance::HealthNote::kOtherCluster); !at.empty())
     out.push_back(machine_finding(
         "OtherCluster", "the server at " + at + " belongs to another cluster than this machine",
-        advice::kRejoin +
-            std::string("    # only to leave the present cluster, with a token of the other one")));
+        rejoin_if("only to leave the present cluster, with a token of the other one")));
 }
 
-void examine_backups(const instance::Options& options, std::vector<doctor::Finding>& out) {
+void examine_backups(const instance::Options& options, std::vector<Finding>& out) {
   const std::string& data = options.data_dir;
   if (const auto why = instance::read_health_note(data, instance::HealthNote::kSnapshot); !why.empty())
     out.push_back(
-        machine_finding("SnapshotFailed", "the last scheduled snapshot failed: " + why, "mk snapshot save"));
+        machine_finding("SnapshotFailed", "the last scheduled snapshot failed: " + why, save_snapshot()));
   if (file_exists(options.paths().token_changed_mark()) &&
       !snapshots::Places::local(options).here().value_or(std::vector<snapshots::Snapshot>()).empty())
-    out.push_back(machine_finding(
-        "SnapshotsNeedPreviousToken",
-        "the server token has changed since the newest snapshot, which opens only with " +
-            options.paths().previous_token(),
-        "mk snapshot save    # on that machine; then keep the new token outside the cluster"));
+    out.push_back(
+        machine_finding("SnapshotsNeedPreviousToken",
+                        "the server token has changed since the newest snapshot, which opens only with " +
+                            options.paths().previous_token(),
+                        save_snapshot("then keep the new token outside the cluster").on("that machine")));
   if (const auto at = instance::read_health_note(data, instance::HealthNote::kPredecessor); !at.empty())
     out.push_back(predecessor_finding(at));
 }
 
 }  // namespace
 
-std::vector<doctor::Finding> examine_machine(const instance::Options& options) {
-  std::vector<doctor::Finding> out;
+std::vector<Finding> examine_machine(const instance::Options& options) {
+  std::vector<Finding> out;
   const std::string& data = options.data_dir;
   std::set<dev_t> devices;
   for (const std::string& directory : {data, options.paths().server(), options.paths().agent()}) {
@@ -142,47 +164,59 @@ std::vector<doctor::Finding> examine_machine(const instance::Options& options) {
     if (auto found = examine_disk(directory)) out.push_back(std::move(*found));
   }
   if (const auto why = instance::read_health_note(data, instance::HealthNote::kFailure); !why.empty()) {
-    out.push_back(machine_finding(
-        "Failed", why,
-        why.find(advice::kRejoin) == std::string::npos
-            ? "systemctl restart mk    # after you removed the cause"
-            : advice::kRejoin + std::string("    # after you set --join and a current token")));
+    out.push_back(
+        machine_finding("Failed", why,
+                        why.find(advice::kRejoin) == std::string::npos
+                            ? Advice::next_step(AdviceStep::restart_mk(), "after you removed the cause")
+                            : rejoin_if("after you set --join and a current token")));
   } else if (instance::has_mk_exited(data)) {
-    out.push_back(machine_finding("NotRunning", "mk is not running", "systemctl start mk"));
+    out.push_back(
+        machine_finding("NotRunning", "mk is not running", Advice::next_step(AdviceStep::start_mk())));
   } else if (const auto changed = changed_start_inputs(data); !changed.empty()) {
     out.push_back(machine_finding("RestartDue",
                                   "mk has not restarted since a change of " + join(changed, " and "),
-                                  "systemctl restart mk"));
+                                  Advice::next_step(AdviceStep::restart_mk())));
   }
   examine_membership(options, out);
-  for (doctor::Finding& problem : lasting_problems(data)) {
+  for (Finding& problem : lasting_problems(data)) {
     if (problem.about.empty()) problem.about = "machine " + instance::host_name();
-    if (problem.cure.empty()) problem.cure = "journalctl -u mk -n 50    # on " + instance::host_name();
+    if (problem.advice.steps.empty())
+      problem.advice = Advice::next_step(AdviceStep::show_log()).on(instance::host_name());
     out.push_back(std::move(problem));
   }
   for (std::string& fault : recent_faults(data))
-    out.push_back(machine_finding("InternalError", std::move(fault),
-                                  "mk support-bundle    # and report this bug of mk"));
+    out.push_back(machine_finding(
+        "InternalError", std::move(fault),
+        Advice::next_step(AdviceStep::on_machine("mk support-bundle"), "then report this bug of mk")));
   const std::string damaged = options.paths().damaged() + "/";
   for (const std::string& name : names_in(damaged)) {
     const std::string directory = damaged + name;
     const std::string why = read_file(directory + "/reason").value_or("no reason was recorded");
     out.push_back(machine_finding(
         "StoreDamaged", "damaged store files were set aside at " + name + ": " + std::string(trim(why)),
-        "rm -r " + directory + "    # once the server works and you have checked its disk"));
+        Advice::decision({AdviceStep::on_machine("rm -r {}", {directory})},
+                         "once the server works and you have checked its disk")));
   }
   examine_backups(options, out);
-  const doctor::StartMethod method = start_method(data);
-  for (doctor::Finding& each : out) doctor::adapt_advice(each, method);
+  const StartMethod method = start_method(data);
+  for (Finding& each : out) each.advice.start_method = method;
   return out;
 }
 
 api::Json server_health(const instance::Options& options, std::int64_t now_seconds,
-                        std::vector<doctor::Finding> more) {
+                        std::vector<Finding> more) {
   auto findings = examine_machine(options);
   if (auto old = examine_snapshot_age(options, now_seconds)) findings.push_back(std::move(*old));
-  const doctor::StartMethod method = start_method(options.data_dir);
-  for (doctor::Finding& each : more) doctor::adapt_advice(findings.emplace_back(std::move(each)), method);
+  const StartMethod method = start_method(options.data_dir);
+  findings.insert(findings.end(), std::make_move_iterator(more.begin()), std::make_move_iterator(more.end()));
+  // The reader may be on another machine.
+  const auto calls_api = [](const AdviceStep& step) { return step.kind == AdviceStep::Kind::kCluster; };
+  for (Finding& each : findings) {
+    each.advice.start_method = method;
+    if (each.advice.where.empty() &&
+        (each.about.starts_with("machine ") || !std::ranges::all_of(each.advice.steps, calls_api)))
+      each.advice.where = instance::host_name();
+  }
   return api::JsonObject{{"items", doctor::findings_json(findings)},
                          {"startMethod", api::text(to_string(method))}};
 }

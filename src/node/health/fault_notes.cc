@@ -21,24 +21,18 @@ void publish_faults() {
           {"text", fmt::format("{} failed on {}: {}", fault.component, fault.object, fault.message)}});
     instance::set_health_note(instance::HealthNote::kFaults, api::to_json(note));
   });
-  observe_problems([](const std::vector<LastingProblem>& problems) {
-    std::vector<doctor::Finding> findings;
-    findings.reserve(problems.size());
-    for (const auto& [about, reason, what, cure] : problems) findings.push_back({about, what, cure, reason});
+  observe_problems([](const std::vector<Finding>& findings) {
     instance::set_health_note(instance::HealthNote::kProblems,
                               findings.empty() ? "" : api::to_json(doctor::findings_json(findings)));
   });
 }
 
-std::vector<doctor::Finding> lasting_problems(const std::string& data_dir) {
+std::vector<Finding> lasting_problems(const std::string& data_dir) {
   const api::Json note =
       api::parse_json(instance::read_health_note(data_dir, instance::HealthNote::kProblems))
           .value_or(nullptr);
-  std::vector<doctor::Finding> out;
-  for (const api::Json& each : api::list(note, "")) {
-    const auto text = [&each](std::string_view field) { return std::string(api::str(each, field)); };
-    out.push_back({text("about"), text("what"), text("cure"), text("reason")});
-  }
+  std::vector<Finding> out;
+  for (const api::Json& each : api::list(note, "")) out.push_back(doctor::finding_from_json(each));
   return out;
 }
 

@@ -14,6 +14,6 @@ void publish_faults();
 // One sentence for each fault that the mk of this data directory has had in the last hour.
 std::vector<std::string> recent_faults(const std::string& data_dir);
 // What the components report through mk/base/problems.h. publish_faults() publishes these too.
-std::vector<doctor::Finding> lasting_problems(const std::string& data_dir);
+std::vector<Finding> lasting_problems(const std::string& data_dir);
 
 }  // namespace mk::node

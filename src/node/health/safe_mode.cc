@@ -1,6 +1,7 @@
 #include "health/safe_mode.h"
 
 #include "mk/base/files.h"
+#include "mk/base/finding_reasons.h"
 #include "mk/base/log.h"
 #include "mk/base/quarantine.h"
 #include "mk/base/strings.h"
@@ -46,11 +47,12 @@ std::string SafeMode::end_text() const {
 void SafeMode::begin_quarantine() const {
   set_quarantine(history_.quarantined);
   for (const auto& [component, object] : history_.quarantined)
-    problems_.report(component + object,
-                     {"", "Quarantine",
-                      fmt::format("mk crashed, and leaves out this work until {}: {} {}{}", end_text(),
-                                  component, object, object.ends_with('/') ? "*" : ""),
-                      "systemctl restart mk    # after you deleted or corrected that object"});
+    problems_.report(
+        component + object,
+        {"", "Quarantine",
+         fmt::format("mk crashed, and leaves out this work until {}: {} {}{}", end_text(), component, object,
+                     object.ends_with('/') ? "*" : ""),
+         Advice::next_step(AdviceStep::restart_mk(), "after you deleted or corrected that object")});
 }
 
 void SafeMode::announce() const {
@@ -62,7 +64,8 @@ void SafeMode::announce() const {
                         history_.suspects.front().object);
   kLog.error("this server starts in safe mode", "reason", text);
   problems_.report(
-      "", {"", "SafeMode", text, "systemctl restart mk    # after you deleted or corrected that object"});
+      "", {"", "SafeMode", text,
+           Advice::next_step(AdviceStep::restart_mk(), "after you deleted or corrected that object")});
 }
 
 rt::MonoTime SafeMode::start_of(const std::string& part) const {

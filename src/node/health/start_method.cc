@@ -10,8 +10,6 @@
 
 namespace mk::node {
 
-using doctor::StartMethod;
-
 namespace {
 
 StartMethod own_start_method() {
@@ -37,8 +35,8 @@ void note_start_method() {
 }
 
 StartMethod start_method(const std::string& data_dir) {
-  return doctor::parse_start_method(instance::read_health_note(data_dir, instance::HealthNote::kStartMethod),
-                                    installed_start_method());
+  return parse_start_method(instance::read_health_note(data_dir, instance::HealthNote::kStartMethod))
+      .value_or(installed_start_method());
 }
 
 }  // namespace mk::node

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "mk/api/resource.h"
+#include "mk/base/finding_reasons.h"
 #include "mk/base/log.h"
 #include "mk/rt/all.h"
 #include "rootless/launcher_socket.h"
@@ -154,7 +155,8 @@ rt::Task<> PortPublisher::reconcile() {
     problems_.resolve("");
   else
     problems_.report("", {"", "PortNotPublished", first_failure,
-                          "mk kubectl get events -A --field-selector reason=PortNotPublished"});
+                          Advice::next_step(AdviceStep::on_cluster(
+                              "mk kubectl get events -A --field-selector reason=PortNotPublished"))});
 }
 
 }  // namespace mk::node

@@ -27,13 +27,13 @@ struct ForbiddingSysctl {
 constexpr ForbiddingSysctl kUserNamespaceSysctls[] = {{"user/max_user_namespaces", "0", "15000"},
                                                       {"kernel/unprivileged_userns_clone", "0", "1"}};
 
-Finding lacking(std::string subject, std::string text, const std::string& root_command) {
-  return {Finding::Mark::kMissing, std::move(subject), std::move(text),
+CheckResult lacking(std::string subject, std::string text, const std::string& root_command) {
+  return {CheckResult::Mark::kMissing, std::move(subject), std::move(text),
           root_command.empty() ? "" : "sudo " + root_command};
 }
 
 // The suggested range lies above those of all users.
-std::optional<Finding> check_subordinate_ids(const char* kind) {
+std::optional<CheckResult> check_subordinate_ids(const char* kind) {
   const std::string file = fmt::format("/etc/{}", kind), text = read_file(file).value_or("");
   std::int64_t count = 0, unused = 100000;
   for (const IdRange& range : own_subordinate_ids(file)) count += range.count;
@@ -56,8 +56,8 @@ bool is_restricted_by_app_armor() {
 
 }  // namespace
 
-Findings missing_for_user_namespace() {
-  Findings out;
+CheckResults missing_for_user_namespace() {
+  CheckResults out;
   if (!file_exists("/proc/self/ns/user"))
     out.push_back(lacking("user namespaces", "this kernel lacks CONFIG_USER_NS", ""));
   for (const auto& [name, forbids, permits] : kUserNamespaceSysctls)
@@ -80,8 +80,8 @@ Findings missing_for_user_namespace() {
   return out;
 }
 
-Findings missing_for_rootless_node(const instance::Options& options) {
-  Findings out = missing_for_user_namespace();
+CheckResults missing_for_rootless_node(const instance::Options& options) {
+  CheckResults out = missing_for_user_namespace();
   if (const std::string release = netlink::read_sysctl("kernel/osrelease").value_or("");
       ::strverscmp(release.c_str(), "5.11") < 0)
     out.push_back(
@@ -93,8 +93,8 @@ Findings missing_for_rootless_node(const instance::Options& options) {
     out.push_back(lacking("/dev/net/tun",
                           std::string("the network helper cannot open it: ") + std::strerror(errno),
                           file_exists("/dev/net/tun") ? "chmod 666 /dev/net/tun" : "modprobe tun"));
-  for (const Finding& each : check_programs(instance::runtime_options(options, "check")))
-    if (each.mark == Finding::Mark::kMissing) out.push_back(lacking(each.subject, each.text, each.cure));
+  for (const CheckResult& each : check_programs(instance::runtime_options(options, "check")))
+    if (each.mark == CheckResult::Mark::kMissing) out.push_back(lacking(each.subject, each.text, each.cure));
   return out;
 }
 

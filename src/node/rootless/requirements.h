@@ -1,13 +1,13 @@
 #pragma once
 
-#include "check/finding.h"
+#include "check/check_result.h"
 #include "mk/instance/options.h"
 
 namespace mk::node {
 
 // What this user lacks for a user namespace with subordinate IDs.
-Findings missing_for_user_namespace();
+CheckResults missing_for_user_namespace();
 // The same for a rootless node. The delegated cgroup is not examined, because only an attempt tells.
-Findings missing_for_rootless_node(const instance::Options& options);
+CheckResults missing_for_rootless_node(const instance::Options& options);
 
 }  // namespace mk::node

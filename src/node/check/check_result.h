@@ -5,8 +5,8 @@
 
 namespace mk::node {
 
-// What `mk check` says of one thing.
-struct Finding {
+// What `mk check` says of one thing. Unlike a Finding, it may be good news.
+struct CheckResult {
   enum class Mark { kOk, kNote, kMissing };  // a note: mk runs, with the limits that the text tells
 
   Mark mark = Mark::kOk;
@@ -15,6 +15,6 @@ struct Finding {
   std::string cure;     // one command; "": the text says it
 };
 
-using Findings = std::vector<Finding>;
+using CheckResults = std::vector<CheckResult>;
 
 }  // namespace mk::node

@@ -1,0 +1,55 @@
+#include <algorithm>
+
+#include "mk/base/finding_reasons.h"
+#include "mk/doctor/doctor.h"
+
+namespace mk::doctor {
+namespace {
+
+api::Json reference_json(const Finding::Reference& object) {
+  return api::JsonObject{{"apiVersion", object.api_version},
+                         {"kind", object.kind},
+                         {"resource", object.resource},
+                         {"namespace", object.ns},
+                         {"name", object.name}};
+}
+
+}  // namespace
+
+api::JsonArray findings_json(const std::vector<Finding>& findings, const AdviceReader& reader) {
+  api::JsonArray out;
+  for (const Finding& each : findings) {
+    const RenderedFinding shown = render(each, reader, ContainerOutput::kShown);
+    api::JsonObject item{{"about", shown.about},
+                         {"reason", shown.reason},
+                         {"severity", api::text(to_string(each.severity))},
+                         {"what", shown.what},
+                         {"cure", shown.advice.line()}};
+    if (shown.reason != each.reason) item["generalReason"] = each.reason;
+    if (!shown.advice.command.empty()) item["command"] = shown.advice.command;
+    if (each.advice.is_repair()) item["repairs"] = true;
+    if (each.advice.kind == Advice::Kind::kDecision) item["decision"] = true;
+    if (each.object) item["object"] = reference_json(*each.object);
+    if (!each.alike.empty())
+      std::ranges::transform(each.alike, std::back_inserter(item["alike"].emplace_array()), reference_json);
+    if (!each.consequences.empty()) item["consequences"] = findings_json(each.consequences, reader);
+    out.push_back(std::move(item));
+  }
+  return out;
+}
+
+Finding finding_from_json(const api::Json& item) {
+  const std::string_view reason = api::str(item, "reason");
+  Finding out = finding_with_reported_reason(
+      std::string(api::str(item, "about")), api::str(item, "generalReason", reason), "OtherProblem",
+      std::string(api::str(item, "what")), parse_advice(api::str(item, "cure")));
+  if (reason != out.reason) out.cited_reason = reason;
+  out.severity = parse_severity(api::str(item, "severity")).value_or(out.severity);
+  if (api::flag(item, "repairs")) out.advice.kind = Advice::Kind::kRepair;
+  if (api::flag(item, "decision")) out.advice.kind = Advice::Kind::kDecision;
+  // The sender has rendered the line for its own machine. Steps that parse_advice() knows are systemd's.
+  out.advice.start_method = StartMethod::kSystemd;
+  return out;
+}
+
+}  // namespace mk::doctor
