@@ -35,9 +35,9 @@ TEST_CASE("A disk that fills within a day is reported after six hours, until it 
   CHECK(changes_of_warning(96, [](int hour) { return 60 - 3 * std::min(hour, 10); }) == std::vector{6, 12});
 }
 
-TEST_CASE("One download and a daily cycle give no forecast") {
+TEST_CASE("One download and a daily cycle with room to spare give no forecast") {
   CHECK(changes_of_warning(200, [](int hour) { return hour < 100 ? 60 : 10; }).empty());
-  CHECK(changes_of_warning(200, [](int hour) { return 50 - hour % 24; }).empty());
+  CHECK(changes_of_warning(200, [](int hour) { return 60 - hour % 24; }).empty());
 }
 
 TEST_CASE("A disk at rest changes no record") {

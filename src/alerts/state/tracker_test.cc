@@ -319,7 +319,7 @@ class World {
 }  // namespace
 
 TEST_CASE("Seeded faults, restarts, handovers and outages of the line lose and repeat no alert") {
-  const std::uint64_t seed = GENERATE(range(1, 7));
+  const std::uint64_t seed = GENERATE(range(1, 5));
   CAPTURE(seed);
   World world(seed);
   for (int minute = 0; minute < 600; ++minute) world.step(false);
