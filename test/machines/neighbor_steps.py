@@ -8,7 +8,7 @@ REQUEST = r"(printf 'GET /release/sha256sums HTTP/1.0\r\n\r\n'; sleep 3) | nc -w
 OUTSIDE = f'kubectl exec client -- sh -c "{REQUEST}" | grep mk-linux-amd64.debug'
 # A manager that takes an interface gives it an address of its own, or takes it off the bridge.
 UNTOUCHED = "! ip -o -4 address | grep -E ' (mk|vethmk).* 169.254' && ! ip -o link | grep vethmk | grep -v 'master mk0'"
-NETWORK_FINDINGS = "mk doctor --network | grep -A1 -E 'Unreachable|NotChecked'"
+NETWORK_FINDINGS = "mk doctor --network | grep -A2 -E 'Unreachable|NotChecked'"
 HAND_WRITTEN = """flush ruleset
 table inet filter {
   chain input { type filter hook input priority 0; policy drop; iif lo accept; ct state established,related accept; }
@@ -33,7 +33,7 @@ def await_reload(command: str) -> str:
 def follow_the_doctor(machine: Machine, story: Story, named: str) -> None:
     story.step(f"mk doctor names {named}, and its command is run", lambda: machine.run(
         f"{NETWORK_FINDINGS} > /tmp/said; cat /tmp/said; grep -q '{named}' /tmp/said && "
-        + await_reload('sh -c "$(tail -n 1 /tmp/said)"')))
+        + await_reload('sh -c "$(grep "^    " /tmp/said | tail -n 1)"')))
 
 
 def without_repairs(machine: Machine, story: Story) -> None:

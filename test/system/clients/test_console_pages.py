@@ -207,7 +207,7 @@ class Pages(unittest.TestCase):
         self.wait_texts(f'.consequences a[href="#{APPS}/statefulsets/greedy"]', ["statefulset default/greedy"])
         cure = eventually(lambda: [each["cure"] for each in self.cluster.doctor() if "greedy-0" in each["about"]], 20, "its cure")
         command, _, comment = cure[0].partition("    # ")
-        self.wait_texts(".cure b, .cure code, .cure p", ["Repair", command, comment])
+        self.wait_texts(".cure b, .cure code, .cure p", ["Next step", command, comment])
 
     def test_events_are_newest_first_and_whole(self):
         messages = [f"number {day}: " + "a long message " * 20 + "ends" for day in (1, 2, 3)]

@@ -17,7 +17,8 @@ class Mistake:
     name: str  # also of its namespace, and of its objects that have none
     objects: list
     cause: str  # a regular expression for the one finding
-    repair: bool = False  # whether the finding's command must make the application work
+    repair: bool = False  # whether the finding's command may be a repair, which must make the application work
+    decision: bool = False  # the same for a decision
     then: list = ()  # further kubectl commands, or objects to create
     affects: list = ()  # the kinds that must be among the consequences
 

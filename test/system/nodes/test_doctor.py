@@ -8,6 +8,7 @@ import re
 import tarfile
 import unittest
 
+from clock import Clock
 from lab import fixture
 from lab.client import Client
 from lab.cluster import Cluster
@@ -35,6 +36,17 @@ class Doctor(unittest.TestCase):
         told = "container main keeps crashing, last with exit code 3\n    mk kubectl logs --previous -c main -n "
         eventually(lambda: " and 1 like it: CrashLoopBackOff: " + told + space in self.ask().stdout, 60, "both pods at once")
         self.assertEqual(self.ask().returncode, 1)
+
+    def test_a_note_is_printed_and_does_not_fail(self):
+        space = self.cluster.namespace()
+        self.addCleanup(self.cluster.api.request, "DELETE", f"/api/v1/namespaces/{space}")
+        self.cluster.api.create(f"/apis/apps/v1/namespaces/{space}/deployments", deployment("web", 0))
+        self.cluster.api.create(f"/api/v1/namespaces/{space}/services",
+                                {"metadata": {"name": "web"}, "spec": {"selector": {"app": "web"}, "ports": [{"port": 80}]}})
+        words = [fixture.lab.mk, "doctor", "--kubeconfig", self.cluster.kubeconfig]
+        later = Clock(self.cluster.host.folder, 90).environment()
+        said = eventually(lambda: self.cluster.host.run(*words, environment=later).stdout, 60, "the exit code 0")
+        self.assertRegex(said, f"\nnote: service {space}/web: NoEndpoints: .*\n  decision: .*\n    mk kubectl scale [^#]*$")
 
     def test_a_server_that_does_not_answer_is_named(self):
         config = f"{self.cluster.host.folder}/nowhere.yaml"

@@ -117,7 +117,10 @@ class Mistakes(WithDoctor):
     def follow_finding(self, mistake, found):
         said = [(each["about"], each["what"], each["cure"]) for each in found]
         assert len(found) == 1 and re.search(mistake.cause, found[0]["what"]), said
-        assert found[0].get("repairs", False) == mistake.repair and "hunter2" not in str(found), said
+        allowed = {"repairs"} if mistake.repair else set()
+        allowed |= {"decision"} if mistake.decision else set()
+        offered = {"repairs", "decision"} & set(found[0])
+        assert offered <= allowed and bool(offered) == bool(allowed) and "hunter2" not in str(found), said
         affected = {each["object"]["kind"] for each in found[0].get("consequences", [])}
         assert affected >= set(mistake.affects), affected
         self.run_advice(found[0]["cure"])
@@ -141,7 +144,7 @@ class Mistakes(WithDoctor):
         with concurrent.futures.ThreadPoolExecutor(8) as pool:
             list(pool.map(self.make, MISTAKES))
         self.wait_for_each(MISTAKES, self.follow_finding, 120)
-        self.wait_for_each([each for each in MISTAKES if each.repair], self.check_works, 120)
+        self.wait_for_each([each for each in MISTAKES if each.repair or each.decision], self.check_works, 120)
         eventually(lambda: self.assertLessEqual(set(self.findings()), {each.name for each in MISTAKES}) or True, 60,
                    "no finding that belongs to no mistake")
 

@@ -73,6 +73,19 @@ class TwoServers(unittest.TestCase):
         self.assertEqual(len(rows), len(names))
         return [value[at:at + 32] for (value,) in rows for at in range(500, 2500, 500)]
 
+    def test_a_new_witness_behind_a_firewall_names_its_port_and_advises_no_reset(self):
+        host = self.witness.host
+        host.run("iptables", "-A", "INPUT", "-p", "tcp", "--dport", "2380", "-j", "DROP")
+        self.witness.begin()
+
+        def diagnosis():
+            return host.run(self.witness.mk, "doctor", *self.witness.settings, check=False).stdout
+
+        eventually(lambda: "TCP port 2380" in diagnosis(), 60, "the finding")
+        self.assertNotIn("cluster-reset", diagnosis())
+        host.run("iptables", "-F", "INPUT")
+        eventually(lambda: "no problem found" in diagnosis(), 60, "the end of the finding")
+
     def test_a_witness_of_an_earlier_release_is_reported_until_it_is_upgraded(self):
         version = self.first.api.get("/version")["gitVersion"]
         earlier = "v0" + version[2:]

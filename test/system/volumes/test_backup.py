@@ -77,9 +77,9 @@ class LostSite(BackupCase):
 
         # Silence does not show that the agent is lost.
         self.ready_pod(new, "own", node=new.host.name)
-        cure = new.wait_finding("RestoreWaiting", "default/far")["cure"]
+        said = new.wait_finding("RestoreWaiting", "default/far")["what"]
         self.assertEqual(self.volume(new, "far")["metadata"]["labels"]["mk.io/local-path-node"], agent.host.name)
-        shell(new, cure.split("`")[1])
+        shell(new, said.split("`")[-2])
         new.clock.hurry(lambda: self.volume(new, "far")["metadata"]["labels"]["mk.io/local-path-node"] == new.host.name)
         new.clock.hurry(lambda: all(each["spec"].get("nodeName") != agent.host.name for each in new.pods("default")))
         self.assertEqual({each["node"] for each in wait_restored(new)}, {new.host.name})
