@@ -71,11 +71,9 @@ void DiskWatch::report(bool of_nodes) {
   std::set<std::string> filling;
   for (const auto& [key, history] : context_.ledger.all<DiskHistory>()) {
     const bool is_own = key == own_subject() && !context_.settings.unreported_disk.empty();
-    if (!history.is_filling || history.samples.empty() ||
-        !(is_own || (of_nodes && key.starts_with(kNodePrefix))))
-      continue;
+    if (!history.is_filling || !(is_own || (of_nodes && key.starts_with(kNodePrefix)))) continue;
     filling.insert(key);
-    if (const auto seconds = seconds_until_full(history, history.samples.back()[0]))
+    if (const auto seconds = seconds_until_full(history, context_.now().wall))
       problems_.report(key, filling_finding(history, *seconds));
   }
   for (const std::string& key : reported_)

@@ -86,6 +86,14 @@ Content content_of(const doctor::Cluster& cluster, const Finding& finding, Conta
   return out;
 }
 
+bool is_diagnosis_of(const doctor::Cluster& cluster, const std::string& node, const Finding& finding) {
+  const auto found = cluster.diagnoses.find(node);
+  return found != cluster.diagnoses.end() &&
+         std::ranges::any_of(api::list(found->second, "problems"), [&finding](const api::Json& each) {
+           return api::str(each, "reason") == finding.shown_reason();
+         });
+}
+
 }  // namespace
 
 Survey survey_of(const doctor::Cluster& cluster, const std::vector<Finding>& findings,
@@ -100,13 +108,17 @@ Survey survey_of(const doctor::Cluster& cluster, const std::vector<Finding>& fin
     if (finding.severity == Severity::kNote || (finding.reason == "APIUnavailable" && is_outage_explained))
       continue;
     Content content = content_of(cluster, finding, output);
-    // Only the node itself can tell that one of its problems has ended.
+    // The status of a node that is not Ready is as old as its last word.
     if (!content.node.empty()) content.source = content.scope();
     if (finding.reason == "NotReady" && !content.node.empty()) out.silent_sources.insert(content.source);
+    if (is_diagnosis_of(cluster, content.node, finding)) content.source = "kubelet " + content.node;
     const auto reporter = reporters.find({finding.about, finding.reason});
     if (reporter != reporters.end() && finding.reason != "QuorumLost") content.source = reporter->second;
     out.causes.push_back({key_of(cluster, finding), std::move(content)});
   }
+  for (const api::Object& node : cluster.all("nodes"))
+    if (!cluster.diagnoses.contains(node.name()))
+      out.silent_sources.insert(fmt::format("kubelet {}", node.name()));
   // The share of a scope goes to its critical findings first.
   std::ranges::stable_partition(out.causes, [](const Observation& each) { return each.content.is_critical; });
   return out;

@@ -74,3 +74,14 @@ TEST_CASE("Notes and the symptoms of a lost quorum are no alerts") {
   CHECK(found.causes[0].key == survey({{"machine a", "QuorumLost", "it waits"}}).causes.at(0).key);
   CHECK(found.causes[1].content.source == "server 7");
 }
+
+TEST_CASE("The problem of a node has not ended while its kubelet does not answer") {
+  doctor::Cluster cluster;
+  cluster.add("nodes", api::parse_yaml("[{metadata: {name: a}}]").value().as_array());
+  const Survey silent = survey_of(cluster, {}, {}, ContainerOutput::kOmitted);
+  cluster.diagnoses["a"] = api::parse_yaml("problems: [{reason: DNSFailed}]").value();
+  const Survey heard =
+      survey_of(cluster, {{"node a", "DNSFailed", "it fails"}}, {}, ContainerOutput::kOmitted);
+  CHECK(silent.silent_sources.contains(heard.causes.at(0).content.source));
+  CHECK(heard.silent_sources.empty());
+}

@@ -150,6 +150,12 @@ class Install(Release):
         self.assertEqual(self.read("/etc/mk/service.args").split(), ["agent", "--join", "https://10.0.0.1:6443"])
         self.assertEqual(self.variables(variables)["MK_TOKEN"], "K10::node:old one")
 
+    def test_each_receiver_of_alerts_is_kept_as_a_secret(self):
+        urls = ["ntfy+https://ntfy.example/topic", "smtp://mail.example?from=a@b&to=c@d"]
+        self.install("server", "--alert-receiver", urls[0], "--alert-receiver=" + urls[1])
+        self.assertEqual(self.read("/etc/mk/service.args").split(), ["server"])
+        self.assertEqual(self.variables(self.root + "/etc/mk/service.env")["MK_ALERT_RECEIVER"], ",".join(urls))
+
     def variables(self, path):
         said = subprocess.run(["sh", "-c", 'set -a; . "$0"; env -0', path], capture_output=True, text=True, check=True)
         return dict(each.split("=", 1) for each in said.stdout.split("\0") if each)

@@ -44,7 +44,8 @@ class _Recorder(http.server.BaseHTTPRequestHandler):
         pass
 
     def do_POST(self) -> None:
-        request = Request(self.command, self.path, self.headers, self.rfile.read(int(self.headers["Content-Length"] or 0)).decode())
+        sent = self.rfile.read(int(self.headers["Content-Length"] or 0))
+        request = Request(self.command, self.path, self.headers, sent.decode())
         status, headers = self.server.refusals.get(self.path, (200, {}))
         (self.server.requests if status == 200 else self.server.refused).append(request)
         body = b"ok" if status == 200 else f"nothing at {self.path}".encode()
@@ -149,9 +150,9 @@ class MailServer:
 
 def self_signed(address: str, path: pathlib.Path) -> ssl.SSLContext:
     """Writes the certificate to `path`, and its key beside it."""
-    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-days", "3",
-                    "-subj", f"/CN={path.name}", "-addext", f"subjectAltName=IP:{address}", "-keyout", f"{path}.key",
-                    "-out", path], check=True, capture_output=True)
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes",
+                    "-days", "3", "-subj", f"/CN={path.name}", "-addext", f"subjectAltName=IP:{address}",
+                    "-keyout", f"{path}.key", "-out", path], check=True, capture_output=True)
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(path, f"{path}.key")
     return context

@@ -85,7 +85,8 @@ class Receivers(WithInbox):
         manager = self.closing(Alertmanager(self.address, self.folder, self.inbox.url + "/from-alertmanager"))
         mail = self.closing(MailServer(self.address))
         site.configure(self.webhook, f"ntfy+{self.inbox.url.replace('//', '//:tk_token@')}/topic", f"slack+{self.inbox.url}/chat",
-                       f"alertmanager+{manager.url}", f"smtp://{mail.endpoint}?from=mk@example.org&to=a@example.org&to=b@example.org&tls=off",
+                       f"alertmanager+{manager.url}",
+                       f"smtp://{mail.endpoint}?from=mk@example.org&to=a@example.org&to=b@example.org&tls=off",
                        heartbeat_url=self.inbox.url + BEAT)
         site.start()
         site.pass_minutes(3)
