@@ -3,6 +3,7 @@
 #include "mk/base/finding_reasons.h"
 
 #include "mk/base/log.h"
+#include "mk/base/strings.h"
 #include "mk/base/utf8.h"
 
 namespace mk {
@@ -24,7 +25,8 @@ void RetriedWork::fail(const std::string& error, const std::string& about, Clock
   known->second.error = head;
   if (now - known->second.since < kLasting) return;
   // The error of an object's work may repeat the text of that object.
-  const std::string cause = about.empty() ? std::string(head) : excerpt(head, kErrorMax);
+  const std::string cause =
+      about.empty() ? std::string(head) : excerpt(replace_all(std::string(head), "\n", " "), kErrorMax);
   problems_.report(about, finding_with_reported_reason(about, reason_, "OtherProblem",
                                                        fmt::format("mk {}{}{}", failure_, kMark, cause)));
 }

@@ -183,7 +183,8 @@ int doctor(std::vector<std::string> arguments) {
   Verdict verdict = examine_all(flags, is_agent);
   std::ranges::move(verdict.findings, std::back_inserter(findings));
   AdviceReader reader{.host = instance::host_name()};
-  if (!is_agent) reader.kubeconfig = std::filesystem::absolute(flags.kubeconfig()).string();
+  if (!is_agent && !flags.kubeconfig().empty())
+    reader.kubeconfig = std::filesystem::absolute(flags.kubeconfig()).string();
   const bool is_healthy =
       std::ranges::all_of(findings, [](const Finding& each) { return each.severity == Severity::kNote; });
   if (is_json) {

@@ -2,6 +2,7 @@
 #include <random>
 
 #include "cluster_fixture.h"
+#include "mk/base/finding_reasons.h"
 #include "mk/base/strings.h"
 #include "mk/doctor/target.h"
 #include "mk/pki/certificate.h"
@@ -130,6 +131,14 @@ claims: {p: {data: {capacityBytes: 100, availableBytes: 0}}})")
   CHECK(doctor::cure_of(found[0]) == "mk doctor    # on that machine");
   cluster.diagnoses["till"] = cluster.diagnoses["van"];
   CHECK(doctor::examine(cluster).back().reason == "VolumeFull");
+}
+
+TEST_CASE("A problem that a server and its node both report is one finding", "[doctor]") {
+  doctor::Cluster cluster = cluster_of("{}");
+  cluster.add("health", doctor::findings_json({Finding("machine van", "ServiceRulesFailed", "a\nb")}));
+  cluster.diagnoses["van"] =
+      api::parse_yaml(R"(problems: [{reason: ServiceRulesFailed, what: "a\nb"}])").value();
+  CHECK(doctor::examine(cluster).size() == 1);
 }
 
 TEST_CASE("Objects with missing or mistyped fields are examined to the end", "[doctor]") {

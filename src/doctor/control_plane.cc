@@ -1,5 +1,6 @@
 #include <set>
 
+#include "mk/base/strings.h"
 #include "rules.h"
 
 namespace mk::doctor {
@@ -25,11 +26,15 @@ Findings machine_findings(const Cluster& cluster) {
     for (const api::Json& each : std::views::take(api::list(diagnosis, "problems"), kOfNodeMax)) {
       const std::string about(api::str(each, "about")), what(api::str(each, "what")),
           why(api::str(each, "reason"));
-      if (!texts.contains(what) && about != "node " + node && why != kReconcileFailed)
-        out.push_back(
-            finding_with_reported_reason("node " + node, why, "OtherProblem",
-                                         excerpt(about.empty() ? what : about + ": " + what, kTextMax),
-                                         inspect_on("that machine", "mk doctor")));
+      const std::string rendered = render(Finding("", "OtherProblem", what),
+                                          {.start_method = cluster.start_method}, ContainerOutput::kOmitted)
+                                       .what;
+      if (texts.contains(rendered) || texts.contains(what) || about == "node " + node ||
+          why == kReconcileFailed)
+        continue;
+      const std::string text = replace_all(about.empty() ? what : about + ": " + what, "\n", " ");
+      out.push_back(finding_with_reported_reason("node " + node, why, "OtherProblem", excerpt(text, kTextMax),
+                                                 inspect_on("that machine", "mk doctor")));
     }
   return out;
 }

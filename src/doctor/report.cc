@@ -18,7 +18,8 @@ void Report::enter(Finding& finding, const Subjects& alike, std::size_t cause) {
 void Report::add(Finding finding, const Suspects& suspects, const Subjects& alike) {
   if (add_consequence(finding, suspects, alike)) return;
   // Findings that one command ends have one cause.
-  const bool changes = finding.advice.kind != Advice::Kind::kNextStep;
+  const bool changes = finding.advice.kind != Advice::Kind::kNextStep && !finding.advice.steps.empty() &&
+                       finding.advice.steps.front().kind == AdviceStep::Kind::kCluster;
   const std::size_t cause =
       changes ? changes_.try_emplace(render(finding.advice, {}).command, causes_.size()).first->second
               : causes_.size();
