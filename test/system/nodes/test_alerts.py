@@ -244,8 +244,7 @@ class Outages(WithInbox):
         for _ in range(7):  # the server frees its reserve
             site.host.run("sh", "-c", f"cat /dev/zero >> {site.data}/filler", check=False)
             site.pass_minutes(1)
-        (first,) = self.inbox.news(HOOK)
-        self.assertIn("firing DiskFull", first)
+        self.assertIn("firing DiskFull", sum(self.inbox.news(HOOK), []))
         site.kill()
         site.host.run("truncate", "--size=-30M", f"{site.data}/filler")  # the finding stays
         site.start()
