@@ -1,6 +1,9 @@
 #include "mk/base/retried_work.h"
 
+#include "mk/base/finding_reasons.h"
+
 #include "mk/base/log.h"
+#include "mk/base/strings.h"
 #include "mk/base/utf8.h"
 
 namespace mk {
@@ -20,8 +23,12 @@ void RetriedWork::fail(const std::string& error, const std::string& about, Clock
     known = failures_.emplace(about, Failure{now, ""}).first;
   }
   known->second.error = head;
-  if (now - known->second.since >= kLasting)
-    problems_.report(about, {about, reason_, fmt::format("mk {}{}{}", failure_, kMark, head), ""});
+  if (now - known->second.since < kLasting) return;
+  // The error of an object's work may repeat the text of that object.
+  const std::string cause =
+      about.empty() ? std::string(head) : excerpt(replace_all(std::string(head), "\n", " "), kErrorMax);
+  problems_.report(about, finding_with_reported_reason(about, reason_, "OtherProblem",
+                                                       fmt::format("mk {}{}{}", failure_, kMark, cause)));
 }
 
 void RetriedWork::end(const std::string& about) {
