@@ -222,7 +222,7 @@ rt::Task<Result<api::Json>> AlertService::operate(std::string method, std::strin
 Result<void> check_settings(const Settings& settings) {
   MK_TRY(destinations_of(settings));
   if (one_line(settings.site, kSiteNameMax) == settings.site) return ok();
-  return Error(Reason::kInvalid, "--alert-site-name must be one line of at most 64 bytes");
+  return Error(Reason::kInvalid, "--site-name must be one line of at most 64 bytes");
 }
 
 Result<std::unique_ptr<Service>> make_service(rt::Loop& loop, rt::Clock& clock, rt::BlockingPool& pool,

@@ -483,7 +483,7 @@ std::vector<Setting> alert_settings() {
               "URL to request every minute while the cluster works, so that an outside service notices a "
               "dead site")
           .secret(),
-      Setting("alert-site-name", &Options::alert_site_name,
+      Setting("site-name", &Options::site_name,
               "name of the site in alerts (default: node-name)"),
       Setting("alert-container-output", &Options::alert_container_output,
               "let alerts quote a line of a failing container's log, which may contain a secret"),

@@ -108,7 +108,7 @@ class ServerRole : public instance::Role {
   void hold_virtual_ip();
   Result<void> apply_manifests(client::Client& admin);
   rt::Task<Result<api::Json>> operate_on_nodes(apiserver::OperationCall call);
-  rt::Task<Result<api::Json>> operate_on_health(apiserver::OperationCall call);
+  rt::Task<Result<api::Json>> operate_on_health(apiserver::OperationCall call, DiskProbe probe);
   std::vector<std::uint64_t> server_ids() const;
   rt::Task<> keep_certificates();
   Result<void> use_certificates();
@@ -279,7 +279,7 @@ apiserver::ServerOptions ServerRole::server_options() {
     return operate_on_nodes(std::move(call));
   };
   out.operations["health"] = [this](apiserver::OperationCall call) {
-    return operate_on_health(std::move(call));
+    return operate_on_health(std::move(call), DiskProbe::kWrite);
   };
   out.operations["alerts"] = [this](apiserver::OperationCall call) {
     return alerts_->operate(std::move(call));
@@ -335,10 +335,10 @@ rt::Task<Result<api::Json>> ServerRole::operate_on_nodes(apiserver::OperationCal
   co_return api::Json(api::JsonObject());
 }
 
-rt::Task<Result<api::Json>> ServerRole::operate_on_health(apiserver::OperationCall call) {
+rt::Task<Result<api::Json>> ServerRole::operate_on_health(apiserver::OperationCall call, DiskProbe probe) {
   auto findings = co_await settings_.findings();
   if (deleted_nodes_) std::ranges::copy(deleted_nodes_->findings(), std::back_inserter(findings));
-  co_return co_await report_health(process_, options_, std::move(findings), std::move(call));
+  co_return co_await report_health(process_, options_, std::move(findings), std::move(call), probe);
 }
 
 // Certificates end while mk runs, and clocks are corrected.
@@ -451,7 +451,7 @@ rt::Task<Result<void>> ServerRole::start_store() {
   if (options_.is_copy) kLog.warn(instance::describe_copy(options_.paths()).what);
   hold_virtual_ip();
   alerts_ = std::make_unique<ServerAlerts>(process_, options_, files_, *group_, [this] {
-    return operate_on_health({"GET", "", nullptr});
+    return operate_on_health({"GET", "", nullptr}, DiskProbe::kAccess);
   });
   MK_CO_TRY(alerts_->start());
   tasks_.spawn("follow the address", follow_addresses(*process_.clock, options_, network_, own_,

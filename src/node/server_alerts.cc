@@ -13,7 +13,7 @@ alerts::Settings alert_settings(const instance::Options& options) {
   alerts::Settings out;
   out.receivers = options.alert_receivers;
   out.heartbeat_url = options.alert_heartbeat_url;
-  out.site = options.alert_site_name;
+  out.site = options.site_name;
   if (out.site.empty()) out.site = snapshots::node_name_of(options).substr(0, kDefaultNameMax);
   out.sends_container_output = options.alert_container_output;
   out.state_file = options.paths().server() + "/alerts.json";

@@ -152,7 +152,6 @@ std::string node_listen_address(const WorkerOptions& worker) {
 
 // Reports the settings that this machine cannot apply as they are given.
 void warn_of_settings(const WorkerOptions& worker) {
-  const std::string& own = worker.node_ips.front();
   if (const std::string used = node_listen_address(worker);
       instance::binds_one_address(worker.options) && used != worker.options.bind_address)
     kLog.warn("the kubelet does not listen on --bind-address, which is not the node's address; see --node-ip",

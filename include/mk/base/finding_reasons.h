@@ -108,6 +108,8 @@ inline constexpr FindingReasonRow kFindingReasons[] = {
     {"ImageListUnreadable", Severity::kWarning, "a list in [`agent/images`](../images.md) cannot be read"},
     {"ImageListNotPulled", Severity::kWarning,
      "an image of a list in [`agent/images`](../images.md) is not pulled"},
+    {"PushedImageMissing", Severity::kWarning,
+     "a server lacks a [pushed image](../images.md#pushing-an-image), and cannot copy it from another server"},
     // The network
     {"PodUnreachable", Severity::kWarning,
      "a node's [network check](network.md#the-network-check) does not reach a pod"},
@@ -217,6 +219,11 @@ inline constexpr FindingReasonRow kFindingReasons[] = {
      "a route is served only because the isolation of namespaces is not enforced"},
     {"PortUnavailable", Severity::kWarning,
      "another program or a LoadBalancer Service has a port of the gateway"},
+    {"LocalNameConflict", Severity::kWarning,
+     "another device on the local network has a [`.local` name](../local-names.md#conflicts) of the cluster"},
+    {"LocalNameNotAnnounced", Severity::kWarning,
+     "a [`.local` name](../local-names.md) is not announced, because multicast DNS is off or the name is not "
+     "valid"},
     {"BackendFailed", Severity::kWarning, "the gateway cannot reach the backend of a route"},
     {"AuthServerFailed", Severity::kWarning, "the gateway cannot ask the authentication server of a route"},
     {"ErrorPageFailed", Severity::kWarning, "the gateway cannot get the error page of a route"},
@@ -259,6 +266,7 @@ inline constexpr FindingReasonRow kFindingReasons[] = {
     {"ServiceRulesFailed", Severity::kWarning, "a node cannot update its Service rules"},
     {"NetworkPoliciesNotEnforced", Severity::kWarning, "a node cannot enforce NetworkPolicies"},
     {"DNSFailed", Severity::kWarning, "the DNS process cannot be restarted"},
+    {"MulticastDNSFailed", Severity::kWarning, "a node cannot answer multicast DNS"},
     {"GatewayFailed", Severity::kWarning, "the gateway cannot serve, or cannot publish its endpoints"},
     {"CgroupsFailed", Severity::kWarning, "the cgroups of pods cannot be updated"},
     {"PodStatusFailed", Severity::kWarning, "the status of a pod cannot be written"},

@@ -9,8 +9,6 @@
 // Problems that last until their cause is removed. The log, `mk doctor`, the console and a metric show them.
 namespace mk {
 
-using LastingProblem = Finding;
-
 // The problems of one component, by a key of its choice. They end with it. One thread uses an instance.
 class ProblemReporter {
  public:

@@ -41,6 +41,8 @@ struct Options {
   std::string write_kubeconfig_mode = "600";
   std::string write_kubeconfig_group;        // "": that of who runs mk
   std::string write_kubeconfig_name = "mk";  // of the cluster, user and context in it
+  std::string site_name;                     // "": the name of the cluster's first server
+  std::string mdns = "auto";                 // or "on", "off"
   bool disable_agent = false;
   bool rootless = false;
   std::string
@@ -92,7 +94,6 @@ struct Options {
   // alerts (mk/alerts/service.h)
   std::vector<std::string> alert_receivers;
   std::string alert_heartbeat_url;
-  std::string alert_site_name;  // "": the node's name
   bool alert_container_output = false;
   // Encryption of objects at rest, from the first start on; later it is switched by `mk secrets-encrypt`.
   bool secrets_encryption = false;

@@ -7,13 +7,16 @@
 // What `mk doctor` can find out about a machine without the API. All of it blocks.
 namespace mk::node {
 
+// kAccess writes nothing, so it finds a full or read-only disk, but not one that fails a write.
+enum class DiskProbe { kWrite, kAccess };
+
 // Disks, damaged stores, and the notes of the mk that has this data directory.
-std::vector<Finding> examine_machine(const instance::Options& options);
+std::vector<Finding> examine_machine(const instance::Options& options, DiskProbe probe = DiskProbe::kWrite);
 
 // The answer of doctor::kHealthPath: that, `more`, and the age of snapshots, which needs the server's own
 // options.
-api::Json server_health(const instance::Options& options, std::int64_t now_seconds,
-                        std::vector<Finding> more);
+api::Json server_health(const instance::Options& options, std::int64_t now_seconds, std::vector<Finding> more,
+                        DiskProbe probe);
 
 int check_as_json(instance::Options options);  // `mk check -o json`
 

@@ -21,7 +21,7 @@ std::optional<api::JsonObject> listeners_json(int process) {
 api::Json diagnosis_of(const std::vector<PodUsage>& pods,
                        const std::map<std::string, std::vector<VolumeReport>>& volumes) {
   api::JsonArray problems;
-  for (const LastingProblem& each : open_problems())
+  for (const Finding& each : open_problems())
     problems.push_back(api::JsonObject{{"about", each.about}, {"reason", each.reason}, {"what", each.what}});
   api::JsonObject listeners, claims;
   for (const PodUsage& pod : pods)

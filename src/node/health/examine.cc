@@ -41,9 +41,10 @@ Advice rejoin_if(const char* condition) {
   return Advice::decision(parse_advice(advice::kRejoin).steps, condition);
 }
 
-std::optional<Finding> examine_disk(const std::string& directory) {
+std::optional<Finding> examine_disk(const std::string& directory, DiskProbe probe) {
   const std::string disk = "the disk of " + directory;
-  const int error = host::probe_write(directory);
+  const int error =
+      probe == DiskProbe::kWrite ? host::probe_write(directory) : host::probe_write_access(directory);
   struct statvfs space {};
   const bool has_size = sys::statvfs(directory, &space) == 0 && space.f_blocks > 0;
   if (error == EROFS)
@@ -154,14 +155,14 @@ void examine_backups(const instance::Options& options, std::vector<Finding>& out
 
 }  // namespace
 
-std::vector<Finding> examine_machine(const instance::Options& options) {
+std::vector<Finding> examine_machine(const instance::Options& options, DiskProbe probe) {
   std::vector<Finding> out;
   const std::string& data = options.data_dir;
   std::set<dev_t> devices;
   for (const std::string& directory : {data, options.paths().server(), options.paths().agent()}) {
     struct stat info {};
     if (sys::stat(directory, &info) == 0 && !devices.insert(info.st_dev).second) continue;
-    if (auto found = examine_disk(directory)) out.push_back(std::move(*found));
+    if (auto found = examine_disk(directory, probe)) out.push_back(std::move(*found));
   }
   if (const auto why = instance::read_health_note(data, instance::HealthNote::kFailure); !why.empty()) {
     out.push_back(
@@ -203,9 +204,9 @@ std::vector<Finding> examine_machine(const instance::Options& options) {
   return out;
 }
 
-api::Json server_health(const instance::Options& options, std::int64_t now_seconds,
-                        std::vector<Finding> more) {
-  auto findings = examine_machine(options);
+api::Json server_health(const instance::Options& options, std::int64_t now_seconds, std::vector<Finding> more,
+                        DiskProbe probe) {
+  auto findings = examine_machine(options, probe);
   if (auto old = examine_snapshot_age(options, now_seconds)) findings.push_back(std::move(*old));
   const StartMethod method = start_method(options.data_dir);
   findings.insert(findings.end(), std::make_move_iterator(more.begin()), std::make_move_iterator(more.end()));

@@ -4,6 +4,7 @@
 #include "mk/doctor/doctor.h"
 #include "mk/instance/options.h"
 #include "mk/instance/process.h"
+#include "mk/node/health.h"
 #include "mk/quorum/replicated_store.h"
 
 // What a server tells `mk doctor`. References must outlive the tasks.
@@ -18,6 +19,7 @@ rt::Task<Result<void>> wait_for_quorum(instance::Process& process, quorum::Repli
 
 // GET /mk/v1/health: the findings about this machine, and `more`.
 rt::Task<Result<api::Json>> report_health(instance::Process& process, const instance::Options& options,
-                                          std::vector<Finding> more, apiserver::OperationCall call);
+                                          std::vector<Finding> more, apiserver::OperationCall call,
+                                          DiskProbe probe);
 
 }  // namespace mk::node

@@ -18,7 +18,7 @@ class Alerts:
         self.site, self.inbox = site, Inbox(site.lab.NETWORK + ".1")
 
     def settings(self) -> dict[str, str]:
-        return {"alert-receiver": f"webhook+{self.inbox.url}{PATH}", "alert-site-name": "life"}
+        return {"alert-receiver": f"webhook+{self.inbox.url}{PATH}", "site-name": "life"}
 
     def received(self) -> list[Any]:
         return [alert for each in self.inbox.at(PATH) for alert in each.json["alerts"]]

@@ -55,7 +55,7 @@ class Site(Cluster):
 
 
 def configure(cluster: Cluster, *receivers: str, **settings: Any) -> None:
-    config = {"alert-receiver": list(receivers), "alert-site-name": SITE}
+    config = {"alert-receiver": list(receivers), "site-name": SITE}
     config |= {"alert-" + name.replace("_", "-"): value for name, value in settings.items()}
     pathlib.Path(cluster.host.folder, "config.yaml").write_text(json.dumps(config))
 
