@@ -22,6 +22,10 @@ struct AdviceStep {
   // kCluster calls the API, so it names the examined cluster. The others act on the machine that runs them.
   enum class Kind { kStartMk, kStopMk, kRestartMk, kShowStatus, kShowLog, kCluster, kMachine };
   using Values = std::initializer_list<std::string_view>;
+  struct Request {
+    std::string method, path, body;  // the body of a PATCH is a JSON patch
+    bool operator==(const Request&) const = default;
+  };
 
   // `pattern` is a literal. Each "{}" in it becomes one of the values, as a shell_word().
   static AdviceStep on_cluster(const char* pattern, Values values = {});
@@ -37,8 +41,9 @@ struct AdviceStep {
   bool operator==(const AdviceStep&) const = default;
 
   Kind kind = Kind::kMachine;
-  std::string command = {};      // only of kCluster and kMachine
-  bool has_placeholder = false;  // a value could not be quoted
+  std::string command = {};             // only of kCluster and kMachine
+  bool has_placeholder = false;         // a value could not be quoted
+  std::optional<Request> request = {};  // what the command asks of the API, if the console may do it instead
 };
 
 struct Advice {

@@ -41,7 +41,7 @@ struct Options {
   std::string write_kubeconfig_mode = "600";
   std::string write_kubeconfig_group;        // "": that of who runs mk
   std::string write_kubeconfig_name = "mk";  // of the cluster, user and context in it
-  std::string site_name;                     // "": the name of the cluster's first server
+  std::string site_name;                     // "": the node's name
   std::string mdns = "auto";                 // or "on", "off"
   bool disable_agent = false;
   bool rootless = false;
