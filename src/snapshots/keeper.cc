@@ -2,6 +2,8 @@
 
 #include <sys/stat.h>
 
+#include <algorithm>
+
 #include "authentication.h"
 #include "damage_report.h"
 #include "mk/base/files.h"
@@ -43,6 +45,24 @@ bool is_kind(std::string_view kind) {
 
 }  // namespace
 
+std::optional<std::string> overdue_since(const instance::Options& options, std::int64_t now) {
+  const auto schedule = api::CronSchedule::parse(options.snapshot_schedule_cron);
+  struct stat created {};
+  if (options.disable_snapshots || !schedule.ok() || sys::stat(options.paths().server_id(), &created) != 0)
+    return std::nullopt;
+  std::string newest;
+  if (const auto all = Places::local(options).here(); all.ok())
+    for (const Snapshot& each : *all)
+      if (each.problem.empty()) newest = std::max(newest, each.created);
+  const auto saved = rt::parse_time(newest);
+  const api::TimeZone zone = local_zone();
+  auto due = schedule->next(
+      api::Seconds(std::chrono::seconds(saved ? rt::unix_seconds(*saved) : created.st_mtime)), zone);
+  if (due) due = schedule->next(*due, zone);
+  if (!due || *due >= api::Seconds(std::chrono::seconds(now))) return std::nullopt;
+  return newest;
+}
+
 SnapshotKeeper::SnapshotKeeper(instance::Process& process, const instance::Options& options,
                                const instance::ServerFiles& files, quorum::ReplicatedStore& store)
     : process_(process), options_(options), files_(files), store_(store), group_(process.loop.executor()) {}
@@ -52,6 +72,7 @@ Result<void> SnapshotKeeper::start() {
   auto schedule = api::CronSchedule::parse(options_.snapshot_schedule_cron);
   if (!schedule.ok()) return std::move(schedule).error().wrap("--snapshot-schedule-cron");
   group_.spawn("scheduled snapshots", follow_schedule(std::move(schedule).value()));
+  group_.spawn("a missed snapshot", catch_up());
   return ok();
 }
 
@@ -85,13 +106,26 @@ rt::Task<> SnapshotKeeper::follow_schedule(api::CronSchedule schedule) {
     const auto left = *next - now;
     co_await process_.clock->sleep_for(std::min<rt::Duration>(left, std::chrono::minutes(10)));
     if (left > std::chrono::minutes(10)) continue;
-    const auto saved = co_await save(options_.snapshot_name, options_);
-    if (!saved.ok()) kLog.error("cannot save a snapshot", "error", saved.error().message());
-    if (!saved.ok()) instance::set_health_note(instance::HealthNote::kSnapshot, saved.error().message());
-    // The uploader reports its own failures.
-    if (saved.ok() && options_.s3.on && !options_.is_copy)
-      (void)co_await uploader_.upload(options_, saved->name);
+    co_await save_scheduled();
   }
+}
+
+// A machine that is off at the scheduled times would never save one. The pods get a minute to start first.
+rt::Task<> SnapshotKeeper::catch_up() {
+  co_await process_.clock->sleep_for(std::chrono::minutes(1));
+  auto check = [options = options_, now = process_.now_seconds()] {
+    return overdue_since(options, now).has_value();
+  };
+  if (co_await process_.pool.run(std::move(check))) co_await save_scheduled();
+}
+
+rt::Task<> SnapshotKeeper::save_scheduled() {
+  const auto saved = co_await save(options_.snapshot_name, options_);
+  if (!saved.ok()) kLog.error("cannot save a snapshot", "error", saved.error().message());
+  if (!saved.ok()) instance::set_health_note(instance::HealthNote::kSnapshot, saved.error().message());
+  // The uploader reports its own failures.
+  if (saved.ok() && options_.s3.on && !options_.is_copy)
+    (void)co_await uploader_.upload(options_, saved->name);
 }
 
 rt::Task<Result<api::Json>> SnapshotKeeper::operate(apiserver::OperationCall call) {

@@ -2,6 +2,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "mk/api/cron.h"
@@ -18,6 +19,10 @@
 #include "mk/snapshots/uploader.h"
 
 namespace mk::snapshots {
+
+// If two scheduled times have passed since the newest local snapshot, this returns the time of that snapshot,
+// or an empty text if there is none. One time may pass while the machine is off.
+std::optional<std::string> overdue_since(const instance::Options& options, std::int64_t now);
 
 // Saves snapshots of a running server: by schedule, and when its API is asked to. One at a time.
 class SnapshotKeeper {
@@ -47,6 +52,8 @@ class SnapshotKeeper {
     std::size_t keep = 0;  // of this kind; 0: all
   };
   rt::Task<> follow_schedule(api::CronSchedule schedule);
+  rt::Task<> catch_up();
+  rt::Task<> save_scheduled();
   rt::Task<Result<store::SnapshotFile>> copy_state(std::string path);
   rt::Task<Result<void>> verify(Places places, std::string copy);
   static Result<void> make_room(const Places& places, const std::string& store, bool compress);

@@ -7,7 +7,6 @@
 #include <set>
 
 #include "health/fault_notes.h"
-#include "mk/api/cron.h"
 #include "mk/base/advice.h"
 #include "mk/base/files.h"
 #include "mk/base/finding_reasons.h"
@@ -18,6 +17,7 @@
 #include "mk/instance/health_notes.h"
 #include "mk/instance/host.h"
 #include "mk/node/health.h"
+#include "mk/snapshots/keeper.h"
 #include "mk/snapshots/places.h"
 
 namespace mk::node {
@@ -79,25 +79,12 @@ Finding predecessor_finding(const std::string& location) {
                        "to continue that cluster, with its server token, if none of its servers is left"));
 }
 
-// One scheduled time may pass while the machine is off, so snapshots are old after the second.
 std::optional<Finding> examine_snapshot_age(const instance::Options& options, std::int64_t now) {
-  const auto schedule = api::CronSchedule::parse(options.snapshot_schedule_cron);
-  struct stat created {};
-  if (options.disable_snapshots || !schedule.ok() || sys::stat(options.paths().server_id(), &created) != 0)
-    return std::nullopt;
-  std::string newest;
-  if (const auto all = snapshots::Places::local(options).here(); all.ok())
-    for (const snapshots::Snapshot& each : *all)
-      if (each.problem.empty()) newest = std::max(newest, each.created);
-  const auto saved = rt::parse_time(newest);
-  const auto zone = api::TimeZone::parse(read_file("/etc/localtime").value_or("")).value_or(api::TimeZone());
-  auto due = schedule->next(
-      api::Seconds(std::chrono::seconds(saved ? rt::unix_seconds(*saved) : created.st_mtime)), zone);
-  if (due) due = schedule->next(*due, zone);
-  if (!due || *due >= api::Seconds(std::chrono::seconds(now))) return std::nullopt;
+  const auto newest = snapshots::overdue_since(options, now);
+  if (!newest) return std::nullopt;
   return machine_finding("SnapshotOld",
                          "at least two scheduled snapshots are missing; " +
-                             (saved ? "the newest is from " + newest : "this server has none"),
+                             (newest->empty() ? "this server has none" : "the newest is from " + *newest),
                          save_snapshot());
 }
 

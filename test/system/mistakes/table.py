@@ -187,7 +187,7 @@ OTHERS = [
     Mistake("budget", [web(), thing("policy/v1", "PodDisruptionBudget", "web", spec={"minAvailable": 3, "selector": {}})],
             "requires 3 available pods of 1", decision=True),
     Mistake("job-fails", [job("cat /orders.csv")], "exit code 1.*orders.csv"),
-    Mistake("job-deadline", [job("exec serve", activeDeadlineSeconds=1)], "activeDeadlineSeconds of 1"),
+    Mistake("job-deadline", [job("exec serve", activeDeadlineSeconds=1, backoffLimit=6)], "activeDeadlineSeconds of 1"),
     Mistake("cron-job", [thing("batch/v1", "CronJob", "nightly", spec={"schedule": "0 0 29 2 *",
                                                                        "jobTemplate": {"spec": job("pg_dump")["spec"]}})],
             "pg_dump: not found", then=["create job first --from cronjob/nightly"], affects=["CronJob"]),

@@ -176,7 +176,7 @@ class Receivers(WithInbox):
         site.kubectl("create", "clusterrolebinding", "tenant", "--clusterrole=admin", f"--serviceaccount={space}:default")
         token = site.kubectl("create", "token", "-n", space, "default").stdout.strip()
         nobody = site.credentials().nobody()
-        for credentials, status in ((nobody, 401), (nobody.with_token(token), 403)):
+        for credentials, status in ((nobody, 403), (nobody.with_token("wrong"), 401), (nobody.with_token(token), 403)):
             for method, path in (("GET", ""), ("GET", "/health"), ("POST", "/test"), ("POST", "/silences"), ("POST", "/ledger")):
                 answer = site.client(credentials).request(method, ALERTS + path, {} if method == "POST" else None)
                 self.assertEqual(answer.status, status, path)
@@ -216,6 +216,8 @@ class Outages(WithInbox):
         site.stop()
         del self.inbox.refusals[HOOK]
         site.start()
+        site.pass_minutes(2)
+        eventually(lambda: list(pathlib.Path(site.data).glob("server/snapshots/scheduled-*")), 30, "the missed snapshot")
         site.pass_minutes(6)
         self.assertEqual(self.inbox.news(HOOK), [["firing Unschedulable", "resolved Unschedulable"]])
 
@@ -241,10 +243,16 @@ class Outages(WithInbox):
         small_disk(site, 128)
         site.configure(self.webhook)
         site.start()
-        for _ in range(7):  # the server frees its reserve
-            site.host.run("sh", "-c", f"cat /dev/zero >> {site.data}/filler", check=False)
-            site.pass_minutes(1)
-        self.assertIn("firing DiskFull", sum(self.inbox.news(HOOK), []))
+
+        def is_sent() -> bool:
+            site.host.run("sh", "-c", f"cat /dev/zero >> {site.data}/filler", check=False)  # The server frees its reserve.
+            if not site.server.running():
+                site.begin()  # as its service does
+            return "firing DiskFull" in sum(self.inbox.news(HOOK), [])
+
+        self.assertFalse(is_sent())
+        site.kill()  # It must also start on the full disk.
+        site.clock.hurry(is_sent, 30)
         site.kill()
         site.host.run("truncate", "--size=-30M", f"{site.data}/filler")  # the finding stays
         site.start()
