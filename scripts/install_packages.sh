@@ -35,7 +35,8 @@ packages_of() {
     test) echo python3 python3-cbor2 python3-grpcio python3-kubernetes python3-websocket prometheus ansible chromium util-linux iproute2 \
                openssl e2fsprogs crun containernetworking-plugins etcd-server python3-yaml python3-dnspython nfs-common nfs-ganesha-vfs pebble \
                etcd-client rpm podman skopeo uidmap slirp4netns passt restic openssh-server openssh-client postgresql xz-utils \
-               prometheus-alertmanager python3-aiosmtpd "$(unless_present containerd containerd)" "$(unless_present npm nodejs npm)" ;;
+               prometheus-alertmanager python3-aiosmtpd avahi-daemon libnss-mdns python3-zeroconf \
+               "$(unless_present containerd containerd)" "$(unless_present npm nodejs npm)" ;;
     sanitizers) echo libclang-rt-19-dev llvm-19 ;;
     format) echo clang-format python3 python3-pyflakes ;;
     lint) echo clang-tidy-19 flake8 mypy shellcheck ;;

@@ -38,6 +38,7 @@ add_subdirectory(runtime)
 add_subdirectory(kubelet)
 # floor 7
 add_subdirectory(instance)
+add_subdirectory(registry)
 # floor 8
 add_subdirectory(snapshots)
 # floor 9

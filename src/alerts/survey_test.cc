@@ -37,7 +37,7 @@ TEST_CASE("The pods of a workload have one key, also as consequences") {
   const std::string key = survey({crashing}).causes.at(0).key;
   CHECK(survey({{"pod shop/new", "ContainersNotReady", "it waits"}}).causes.at(0).key == key);
   Finding node("node a", "NotReady", "it is silent");
-  node.consequences.emplace_back("pod shop/new", "NodeNotReady", "it is there");
+  node.consequences.push_back({"pod shop/new", "NodeNotReady", "it is there"});
   const Survey below = survey({node});
   CHECK(below.causes.size() == 1);
   CHECK(below.causes[0].content.affects == "pod shop/new");

@@ -66,6 +66,7 @@ class BackupService : public Service {
     // A server of an earlier release would ignore a field that asks for a dry run, but it refuses this verb.
     if (call.method == "POST" && call.rest.starts_with("plan-") && is_volume_verb(call.rest.substr(5)))
       co_return add_job({call.rest.substr(5), std::move(call.body), true});
+    if (call.method == "GET" && call.rest.empty()) co_return status_.summary();
     if (call.method != "GET" && call.method != "DELETE")
       co_return Error(Reason::kMethodNotAllowed, "a job is started with POST /mk/v1/backup/VERB");
     const auto found = std::ranges::find(jobs_, call.rest, [](const auto& each) { return each->id; });

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
+#include <filesystem>
 #include <set>
 
 #include "mk/api/json.h"
@@ -95,6 +96,24 @@ struct FileCopy {
   }
 };
 
+// Gives each blob of the pushed images a further name in `to`, or copies it to another file system. A blob
+// never changes, and one that has gone meanwhile was unused.
+Result<void> link_pushed_blobs(const std::string& from, const std::string& to) {
+  constexpr const char* kBlobs = "/blobs/sha256/";
+  for (const std::string& name : names_in(from + kBlobs)) {
+    const std::string source = from + kBlobs + name, target = to + kBlobs + name, copy = to + "/copy";
+    MK_TRY(make_dirs(to + kBlobs, 0700));
+    std::error_code failed;
+    std::filesystem::create_hard_link(c_string(source), c_string(target), failed);
+    if (!failed || file_exists(target) || !file_exists(source)) continue;
+    std::filesystem::copy_file(c_string(source), c_string(copy),
+                               std::filesystem::copy_options::overwrite_existing, failed);
+    if (!failed) std::filesystem::rename(c_string(copy), c_string(target), failed);
+    if (failed) return Error(Reason::kInternalError, "cannot copy a pushed image: " + failed.message());
+  }
+  return ok();
+}
+
 // The keys that the configuration file and its drop-ins have.
 std::set<std::string> configured_keys(const std::string& config) {
   std::vector<std::string> files{config};
@@ -151,6 +170,7 @@ Result<void> collect_site_files(const instance::Options& options, const std::str
   // A configuration file in / or /etc has no directory of its own.
   if (!config.empty() && config != "/etc") MK_TRY(bounded.run(config, directory + "/config"));
   MK_TRY(whole.run(real_path(options.paths().manifests()), directory + "/manifests"));
+  MK_TRY(link_pushed_blobs(options.paths().pushed_images(), directory + "/images"));
   const std::string served = real_path(options.paths().static_files());
   return whole.skipped.contains(served) ? ok() : whole.run(served, directory + "/static");
 }
@@ -165,6 +185,7 @@ Result<std::string> install_site_files(const instance::Options& options, const s
   MK_TRY(make_dirs(options.paths().manifests(), 0700));
   MK_TRY(FileCopy().run(directory + "/manifests", options.paths().manifests()));
   MK_TRY(FileCopy().run(directory + "/static", options.paths().static_files()));
+  MK_TRY(link_pushed_blobs(directory + "/images", options.paths().pushed_images()));
   return install_settings(options, saved);
 }
 

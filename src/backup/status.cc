@@ -242,6 +242,15 @@ void Status::report(api::Seconds started, api::Seconds now) {
   }
 }
 
+api::Json Status::summary() const {
+  api::JsonArray items;
+  for (const DestinationStatus& each : destinations)
+    items.push_back(api::JsonObject{{"destination", each.address},
+                                    {"time", each.newest ? each.newest->time : ""},
+                                    {"failing", !(each.backup_error + each.check_error).empty()}});
+  return api::JsonObject{{"items", std::move(items)}};
+}
+
 std::string Status::metrics() const {
   if (destinations.empty()) return "";
   MetricSet out;

@@ -55,6 +55,7 @@ class Status {
   bool has_new_damage(const DestinationStatus& destination) const;
   // Tells the log and `mk doctor`.
   void report(api::Seconds started, api::Seconds now);
+  api::Json summary() const;  // {"items"}: each destination, with the time of its newest backup
   std::string metrics() const;
 
  private:

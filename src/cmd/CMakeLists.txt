@@ -1,12 +1,13 @@
 mk_room(cmd FLOOR 11 SMALL USES base rt api pki net host client instance snapshots restic backup migration node podnetwork runtime volumes kubelet
-  kubectl console gateway doctor alerts compat
+  kubectl console dns gateway doctor alerts compat
   LINK mk_archive mk_re2)
 
 include(commit)
-add_executable(mk main_main.cc)
+add_executable(mk main_main.cc lookup_main.cc)
 target_link_libraries(mk PRIVATE mk_cmd mk_warnings)
 set_target_properties(mk PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}")
 target_link_options(mk PRIVATE -Wl,--build-id=sha1)  # a crash logs it, and the symbol file has the same
+target_link_options(mk PRIVATE -Wl,--wrap=getaddrinfo)  # lookup_main.cc
 mk_add_commit(mk)
 if(MK_STATIC)
   target_sources(mk PRIVATE static_main.cc)

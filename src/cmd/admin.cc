@@ -45,6 +45,16 @@ std::string first_listed(std::string_view files) {
   return first;
 }
 
+std::string user_kubeconfig() {
+  const char* home = std::getenv("HOME");
+  return std::string(home == nullptr ? "" : home) + "/.kube/config";
+}
+
+std::string directory_of_file(const std::string& path) {
+  const auto slash = path.rfind('/');
+  return slash == std::string::npos ? "" : path.substr(0, slash);
+}
+
 Error explain_bad_kubeconfig(const std::string& text, const Error& error) {
   const auto parsed = api::parse_yaml_file(text);
   if (!parsed.ok()) return parsed.error();
@@ -60,43 +70,79 @@ Error with_place(const Error& error, const std::string& place) {
 }  // namespace
 
 AdminFlags::AdminFlags() {
-  flags().text("kubeconfig", kubeconfig_,
-               "kubeconfig of the server to use (default: that of data-dir, then the variable KUBECONFIG, "
-               "then /etc/mk/mk.yaml)");
+  flags()
+      .text("kubeconfig", kubeconfig_,
+            "kubeconfig of the server to use (default: that of data-dir, then the variable KUBECONFIG, "
+            "then /etc/mk/mk.yaml; on a machine without a node, then ~/.kube/config)")
+      .text("context", context_, "context of the kubeconfig (default: its current one)");
 }
 
-std::string AdminFlags::kubeconfig() const {
-  if (!kubeconfig_.empty()) return kubeconfig_;
-  if (flags().is_named("write-kubeconfig")) return options().write_kubeconfig;
-  if (flags().is_named("data-dir")) return options().paths().admin_kubeconfig();
+bool AdminFlags::names_cluster() const {
+  return !kubeconfig_.empty() || !context_.empty();
+}
+
+KubeconfigChoice AdminFlags::kubeconfig() const {
+  if (!kubeconfig_.empty()) return {kubeconfig_, context_};
+  if (flags().is_named("write-kubeconfig")) return {options().write_kubeconfig, context_};
+  if (flags().is_named("data-dir")) return {options().paths().admin_kubeconfig(), context_};
+  if (!context_.empty()) return {kubectl::default_kubeconfig(), context_};
+  std::string file = default_file();
+  if (!std::exchange(has_told_, true)) tell_choice(file);
+  return {std::move(file)};
+}
+
+std::string AdminFlags::default_file() const {
   const char* listed = std::getenv("KUBECONFIG");
-  const std::string chosen = first_listed(listed == nullptr ? "" : listed);
-  if (!chosen.empty()) return chosen;
+  if (std::string chosen = first_listed(listed == nullptr ? "" : listed); !chosen.empty()) return chosen;
   const std::string& written = options().write_kubeconfig;
-  return !file_exists(written) && is_on_read_only_file_system(written) ? options().paths().admin_kubeconfig()
-                                                                       : written;
+  if (file_exists(written)) return written;
+  if (!has_node() && file_exists(user_kubeconfig())) return user_kubeconfig();
+  return is_on_read_only_file_system(written) ? options().paths().admin_kubeconfig() : written;
 }
 
-Result<pki::Kubeconfig> read_kubeconfig(const std::string& kubeconfig) {
-  MK_TRY(kubectl::check_server_kubeconfig_readable(kubeconfig));
-  const auto text = read_file(kubeconfig);
+// A cluster has several addresses, but one CA.
+void AdminFlags::tell_choice(const std::string& file) const {
+  const std::string text = read_file(file).value_or("");
+  const auto chosen = pki::parse_kubeconfig(text, {}, directory_of_file(file));
+  if (!chosen.ok()) return;
+  const auto is_of_other_cluster = [&chosen](const std::string& other) {
+    const auto config = pki::parse_kubeconfig(read_file(other).value_or(""), {}, directory_of_file(other));
+    return config.ok() && config->ca_pem != chosen->ca_pem;
+  };
+  if (api::list(api::parse_yaml_file(text).value_or(api::Json()), "clusters").size() > 1 ||
+      is_of_other_cluster(options().write_kubeconfig) || is_of_other_cluster(user_kubeconfig()))
+    std::fprintf(stderr, "mk: using the cluster at %s (%s); --kubeconfig or --context selects another\n",
+                 chosen->server.c_str(), KubeconfigChoice{file, chosen->name}.describe().c_str());
+}
+
+Result<pki::Kubeconfig> read_kubeconfig(const KubeconfigChoice& kubeconfig) {
+  const std::string& file = kubeconfig.file;
+  if (file.empty()) return kubectl::find_cluster("", kubeconfig.context);
+  MK_TRY(kubectl::check_server_kubeconfig_readable(file));
+  const auto text = read_file(file);
   if (!text.ok())
     return with_place(text.error(), "a server writes this file when it starts, readable only by root");
-  const auto slash = kubeconfig.rfind('/');
-  const std::string folder = slash == std::string::npos ? "" : kubeconfig.substr(0, slash);
-  auto config = pki::parse_kubeconfig(*text, {}, folder);
-  if (!config.ok()) return explain_bad_kubeconfig(*text, config.error()).wrap(kubeconfig);
+  auto config = pki::parse_kubeconfig(*text, kubeconfig.context, directory_of_file(file));
+  // Only kubectl's reader runs credential plugins.
+  if (!config.ok() || (config->token.empty() && config->client_key_pem.empty()))
+    if (auto found = kubectl::find_cluster(file, kubeconfig.context); found.ok()) return found;
+  if (!config.ok()) return explain_bad_kubeconfig(*text, config.error()).wrap(file);
   return config;
 }
 
-Result<api::Json> ask_server(const std::string& kubeconfig, Question question) {
-  MK_ASSIGN(pki::Kubeconfig config, read_kubeconfig(kubeconfig));
-  const std::string server = question.server.empty() ? config.server : question.server;
+Result<api::Json> ask_with(pki::Kubeconfig config, Question question) {
   rt::Loop loop;
   const auto clock = rt::make_real_clock();
   Result<api::Json> out{api::Json()};
   rt::run_until_done(loop, ask_into(loop, *clock, std::move(config), std::move(question), out));
-  if (!out.ok()) return with_place(out.error(), "asked " + server + " by " + kubeconfig);
+  return out;
+}
+
+Result<api::Json> ask_server(const KubeconfigChoice& kubeconfig, Question question) {
+  MK_ASSIGN(pki::Kubeconfig config, read_kubeconfig(kubeconfig));
+  const std::string server = question.server.empty() ? config.server : question.server;
+  auto out = ask_with(std::move(config), std::move(question));
+  if (!out.ok()) return with_place(out.error(), "asked " + server + " by " + kubeconfig.describe());
   return out;
 }
 

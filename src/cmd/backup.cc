@@ -149,7 +149,7 @@ int back_up_now(const AdminFlags& flags, bool is_json) {
 // are meant.
 Result<api::Json> ask_or_read(const AdminFlags& flags, const std::vector<std::string>& own_arguments,
                               const std::string& verb, const std::function<Result<api::Json>()>& read) {
-  const bool is_remote = flags.flags().is_named("kubeconfig");
+  const bool is_remote = flags.names_cluster();
   const auto names = [&own_arguments](std::string_view flag) {
     return std::ranges::any_of(own_arguments,
                                [flag](const std::string& each) { return each.starts_with(flag); });
@@ -239,7 +239,7 @@ int restore_site_and_start(const instance::Options& options, const backup::Choic
     return fail("backup", Error(Reason::kInternalError, std::strerror(errno)).wrap("run the restore"));
   if (status != 0) return exit_code_of(status);
   const auto probe = [&options]() -> Result<void> {
-    MK_TRY(ask_server(options.paths().admin_kubeconfig(),
+    MK_TRY(ask_server({options.paths().admin_kubeconfig()},
                       Question{"GET", "/api/v1/namespaces/kube-system", "", 5}));
     return ok();
   };

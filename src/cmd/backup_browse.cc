@@ -68,7 +68,7 @@ Result<void> get_saved_path(BackupStream& stream, const host::RelativePath& sour
   return ok();
 }
 
-Result<void> browse_stream(const std::string& kubeconfig, const backup::ReadRequest& request,
+Result<void> browse_stream(const KubeconfigChoice& kubeconfig, const backup::ReadRequest& request,
                            const host::RelativePath& path, const std::string& target, bool is_json) {
   struct stat info {};
   if (request.verb == "get" && target != "-" && sys::lstat(target, &info) == 0)
@@ -87,7 +87,7 @@ Result<void> browse_stream(const std::string& kubeconfig, const backup::ReadRequ
 
 }  // namespace
 
-int browse_backup(const std::string& kubeconfig, const Invocation& call, const backup::Choice& choice) {
+int browse_backup(const KubeconfigChoice& kubeconfig, const Invocation& call, const backup::Choice& choice) {
   const api::Key claim = claim_key(call.operands.at(0));
   std::string given = call.operands.size() > 1 ? call.operands[1] : "";
   given.erase(0, given.find_first_not_of('/'));

@@ -18,7 +18,7 @@ namespace {
 volatile std::sig_atomic_t job_signal = 0;
 
 // Says what the server does after the signal, which then ends the process as usual.
-void leave_job(const std::string& kubeconfig, const std::string& path) {
+void leave_job(const KubeconfigChoice& kubeconfig, const std::string& path) {
   const api::Json answer = ask_server(kubeconfig, Question{"DELETE", path, "", 5}).value_or(api::Json());
   const std::string operations = terminal_text(join(api::strings(answer, "operations"), " "));
   if (api::flag(answer, "withdrawn"))
@@ -38,7 +38,7 @@ void leave_job(const std::string& kubeconfig, const std::string& path) {
 
 }  // namespace
 
-Result<api::Json> run_backup_job(const std::string& kubeconfig, const std::string& verb,
+Result<api::Json> run_backup_job(const KubeconfigChoice& kubeconfig, const std::string& verb,
                                  const api::JsonObject& request) {
   MK_ASSIGN(const api::Json started,
             ask_server(kubeconfig, Question{"POST", "/mk/v1/backup/" + verb, api::to_json(request)}));

@@ -2,6 +2,7 @@
 
 #include <string>
 
+#include "kubeconfig_choice.h"
 #include "mk/api/json.h"
 #include "mk/api/types.h"
 
@@ -9,7 +10,7 @@ namespace mk::cmd {
 
 // Starts a job of the server's backup service and returns its result. A terminal shows the progress
 // meanwhile. The job continues if this process ends.
-Result<api::Json> run_backup_job(const std::string& kubeconfig, const std::string& verb,
+Result<api::Json> run_backup_job(const KubeconfigChoice& kubeconfig, const std::string& verb,
                                  const api::JsonObject& request);
 
 // "NAMESPACE/NAME", or a name in the namespace default.

@@ -33,7 +33,7 @@ void print_object_report(const backup::ObjectReport& report, bool is_dry_run) {
 
 }  // namespace
 
-int restore_with_objects(const std::string& kubeconfig, const mk::volumes::OperationSpec& spec,
+int restore_with_objects(const KubeconfigChoice& kubeconfig, const mk::volumes::OperationSpec& spec,
                          bool is_dry_run, bool is_json) {
   const std::string verb = std::string(is_dry_run ? "plan-" : "") + backup::kRestoreObjectsVerb;
   const auto result = run_backup_job(kubeconfig, verb, api::record::encode(spec).get_object());

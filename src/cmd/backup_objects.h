@@ -2,12 +2,13 @@
 
 #include <string>
 
+#include "kubeconfig_choice.h"
 #include "mk/volumes/operation.h"
 
 namespace mk::cmd {
 
 // `mk backup restore --with-objects`. Prints the plan or the result, and returns the exit code.
-int restore_with_objects(const std::string& kubeconfig, const mk::volumes::OperationSpec& spec,
+int restore_with_objects(const KubeconfigChoice& kubeconfig, const mk::volumes::OperationSpec& spec,
                          bool is_dry_run, bool is_json);
 
 }  // namespace mk::cmd

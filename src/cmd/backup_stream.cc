@@ -28,7 +28,7 @@ BackupStream::~BackupStream() {
   if (!next_.id.empty()) (void)ask("read-close", api::record::encode(next_));
 }
 
-Result<void> BackupStream::open(const std::string& kubeconfig, const backup::ReadRequest& request) {
+Result<void> BackupStream::open(const KubeconfigChoice& kubeconfig, const backup::ReadRequest& request) {
   MK_ASSIGN(const pki::Kubeconfig config, read_kubeconfig(kubeconfig));
   MK_ASSIGN(net::ClientOptions options, client::connection_of(*clock_, config));
   MK_ASSIGN(http_, net::make_http_client(loop_, *clock_, std::move(options)));

@@ -4,6 +4,7 @@
 #include <string>
 #include <string_view>
 
+#include "kubeconfig_choice.h"
 #include "mk/api/record.h"
 #include "mk/backup/reading.h"
 #include "mk/net/client.h"
@@ -20,7 +21,7 @@ class BackupStream {
   BackupStream(const BackupStream&) = delete;
   BackupStream& operator=(const BackupStream&) = delete;
 
-  Result<void> open(const std::string& kubeconfig, const backup::ReadRequest& request);
+  Result<void> open(const KubeconfigChoice& kubeconfig, const backup::ReadRequest& request);
   // Some bytes, which are valid until the next read. They are empty only after a complete stream.
   Result<std::string_view> read();
   // The same for a line, without its end.

@@ -47,6 +47,9 @@ int check_certificates(const std::string& folder, bool is_json) {
 }
 
 int rotate_certificates(const std::string& folder) {
+  if (!file_exists(folder))
+    return fail("certificate",
+                Error(Reason::kNotFound, folder + " cannot be opened; run this on a server, as root"));
   for (const auto& file : kFiles)
     for (const char* ending : {".crt", ".key"})
       if (auto gone = file.renewed ? remove_tree(folder + file.name + ending) : ok(); !gone.ok()) {
@@ -57,11 +60,12 @@ int rotate_certificates(const std::string& folder) {
   return 0;
 }
 
-Result<api::Json> change_keys(const std::string& kubeconfig, const char* path, const api::JsonObject& body) {
+Result<api::Json> change_keys(const KubeconfigChoice& kubeconfig, const char* path,
+                              const api::JsonObject& body) {
   return ask_server(kubeconfig, Question{"POST", path, api::to_json(body)});
 }
 
-int replace_authorities(const std::string& kubeconfig, bool retire) {
+int replace_authorities(const KubeconfigChoice& kubeconfig, bool retire) {
   const auto done = change_keys(kubeconfig, "/mk/v1/authorities", {{"retire", retire}});
   if (!done.ok()) return fail("certificate", done.error());
   std::puts(
@@ -81,7 +85,7 @@ int replace_authorities(const std::string& kubeconfig, bool retire) {
   return 0;
 }
 
-int replace_account_keys(const std::string& kubeconfig, bool retire, const std::string& algorithm = "") {
+int replace_account_keys(const KubeconfigChoice& kubeconfig, bool retire, const std::string& algorithm = "") {
   const auto done = change_keys(kubeconfig, "/mk/v1/service-account-keys",
                                 {{"retire", retire}, {"algorithm", api::text(algorithm)}});
   if (!done.ok()) return fail("certificate", done.error());

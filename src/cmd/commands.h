@@ -10,6 +10,10 @@
 namespace mk::cmd {
 
 enum class Output : std::uint8_t { kText, kTextOrJson };
+enum class Reach : std::uint8_t {
+  kAny,
+  kThisNode
+};  // kThisNode: it reads or changes only the data directory
 
 // One way to call a command.
 struct Form {
@@ -18,6 +22,7 @@ struct Form {
   std::string_view syntax;
   std::string_view help;  // empty: the form is accepted for k3s' users, and is not shown
   Output output = Output::kText;
+  Reach reach = Reach::kAny;
 
   std::string_view subcommand() const;
   std::vector<std::string_view> operands() const;

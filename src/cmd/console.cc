@@ -5,6 +5,7 @@
 #include <csignal>
 #include <cstdio>
 #include <cstdlib>
+#include <filesystem>
 
 #include "admin.h"
 #include "mk/base/files.h"
@@ -44,14 +45,17 @@ rt::Task<> serve(console::Door& door) {
   co_await door.stop();
 }
 
-Result<void> run(const RenewingClient::Read& read, int port, const doctor::Target& target) {
+Result<void> run(const RenewingClient::Read& read, int port, const AdviceReader& reader) {
   MK_ASSIGN(const pki::Kubeconfig config, read());
   rt::Loop loop;
   const auto clock = rt::make_real_clock();
   MK_ASSIGN(auto connection, client::connection_of(*clock, config));
   MK_ASSIGN(auto client, net::make_http_client(loop, *clock, std::move(connection)));
   RenewingClient api(std::move(client), read);
-  MK_ASSIGN(const auto door, console::open_door(loop, *clock, api, port, random_token(32), target));
+  // Only an administrator may ask for the site's name, but `mk kubeconfig` has given it to the context too.
+  const api::Json site = ask_with(config, Question{"GET", kSitePath, "", 3}).value_or(api::Json());
+  const console::Site shown{std::string(api::str(site, "name", config.name)), reader};
+  MK_ASSIGN(const auto door, console::open_door(loop, *clock, api, port, random_token(32), shown));
   std::printf("the console of %s:\n\n  %s\n\n", config.server.c_str(), door->address().c_str());
   std::fflush(stdout);
   const TempDir folder;
@@ -65,17 +69,18 @@ Result<void> run(const RenewingClient::Read& read, int port, const doctor::Targe
 int console(std::vector<std::string> arguments) {
   AdminFlags flags;
   int port = 0;
-  std::string context;
-  flags.flags()
-      .number("port", port, "loopback port to listen on; 0 selects a free port")
-      .text("context", context, "context of the kubeconfig (default: its current one)");
+  flags.flags().number("port", port, "loopback port to listen on; 0 selects a free port");
   const Invocation call = read_invocation("console", flags, std::move(arguments));
   if (call.exit_code) return *call.exit_code;
   const FlagSet& given = flags.flags();
   const bool named = given.is_named("kubeconfig") || given.is_named("data-dir");
-  const std::string file = named ? flags.kubeconfig() : "";
-  const auto read_config = [file, context] { return kubectl::find_cluster(file, context); };
-  const auto served = run(read_config, port, {named ? file : kubectl::default_kubeconfig(), context});
+  const KubeconfigChoice kubeconfig = named ? flags.kubeconfig() : KubeconfigChoice{"", flags.context()};
+  const auto read_config = [kubeconfig] {
+    return kubectl::find_cluster(kubeconfig.file, kubeconfig.context);
+  };
+  const std::string file = named ? kubeconfig.file : kubectl::default_kubeconfig();
+  const auto served = run(read_config, port,
+                          {file.empty() ? "" : std::filesystem::absolute(file).string(), kubeconfig.context});
   return served.ok() ? 0 : fail("console", served.error());
 }
 

@@ -34,7 +34,7 @@ struct Verdict {
 // The findings of this machine, unless the flags name another cluster.
 std::vector<Finding> examine_this_machine(const AdminFlags& flags) {
   std::vector<Finding> out;
-  if (!flags.flags().is_named("kubeconfig") || flags.flags().is_named("data-dir"))
+  if (!flags.names_cluster() || flags.flags().is_named("data-dir"))
     out = node::examine_machine(flags.options());
   const std::string unapplied = read_file(unapplied_protections_file(flags.options())).value_or("");
   for (auto& each : doctor::unapplied_protections("this server", unapplied))
@@ -43,7 +43,7 @@ std::vector<Finding> examine_this_machine(const AdminFlags& flags) {
 }
 
 // Adds the findings of the other servers to those of the server that was asked.
-void add_other_servers(const std::string& kubeconfig, doctor::Cluster& cluster) {
+void add_other_servers(const KubeconfigChoice& kubeconfig, doctor::Cluster& cluster) {
   const auto servers = cluster.all("servers");
   for (const api::Object& each : servers) {
     const api::Json& server = each.json();
@@ -107,7 +107,8 @@ Verdict examine_all(const AdminFlags& flags, bool is_agent) {
   if (out.findings.empty())
     out.findings.push_back(
         {"cluster", "NoCluster",
-         "no cluster was found, because the kubeconfig " + flags.kubeconfig() + " is missing or unusable",
+         "no cluster was found, because the kubeconfig " + flags.kubeconfig().describe() +
+             " is missing or unusable",
          Advice::next_step(AdviceStep::on_machine("mk check"),
                            "tests whether mk can run here; --kubeconfig names another cluster")});
   return out;
@@ -140,7 +141,7 @@ void print_finding(const Finding& finding, const AdviceReader& reader) {
   std::puts(terminal_text(text).c_str());
 }
 
-std::vector<Finding> check_networks(const std::string& kubeconfig) {
+std::vector<Finding> check_networks(const KubeconfigChoice& kubeconfig) {
   std::fputs("mk doctor: waiting for the nodes to check their pod network\n", stderr);
   const auto silent = repeat_network_checks(kubeconfig);
   if (!silent.ok())
@@ -170,21 +171,21 @@ int doctor(std::vector<std::string> arguments) {
   const Invocation call = read_invocation("doctor", flags, std::move(arguments));
   if (call.exit_code) return *call.exit_code;
   const bool is_json = call.is_json;
-  if (const auto readable = kubectl::check_server_kubeconfig_readable(flags.kubeconfig()); !readable.ok())
+  const KubeconfigChoice kubeconfig = flags.kubeconfig();
+  if (const auto readable = kubectl::check_server_kubeconfig_readable(kubeconfig.file); !readable.ok())
     return fail("doctor", readable.error());
   const std::string& data = flags.options().data_dir;
   const bool has_no_api = instance::is_witness_directory(flags.options().paths()) ||
                           (file_exists(data + "/agent") && !file_exists(data + "/server"));
-  const bool is_agent =
-      has_no_api && !flags.flags().is_named("kubeconfig") && !file_exists(flags.kubeconfig());
+  const bool is_agent = has_no_api && !flags.names_cluster() && !file_exists(kubeconfig.file);
   if (is_agent)
     std::fputs("mk doctor: only this machine is examined; run it on a server for the cluster\n", stderr);
   auto findings = checks_network ? check_networks(flags.kubeconfig()) : std::vector<Finding>();
   Verdict verdict = examine_all(flags, is_agent);
   std::ranges::move(verdict.findings, std::back_inserter(findings));
-  AdviceReader reader{.host = instance::host_name()};
-  if (!is_agent && !flags.kubeconfig().empty())
-    reader.kubeconfig = std::filesystem::absolute(flags.kubeconfig()).string();
+  AdviceReader reader{.context = kubeconfig.context, .host = instance::host_name()};
+  if (!is_agent && !kubeconfig.file.empty())
+    reader.kubeconfig = std::filesystem::absolute(kubeconfig.file).string();
   const bool is_healthy =
       std::ranges::all_of(findings, [](const Finding& each) { return each.severity == Severity::kNote; });
   if (is_json) {

@@ -4,8 +4,10 @@
 #include <algorithm>
 #include <cstdio>
 
+#include "image_push.h"
 #include "json_output.h"
 #include "mk/base/files.h"
+#include "mk/base/strings.h"
 #include "mk/base/sys.h"
 #include "mk/base/terminal_text.h"
 #include "mk/cmd/verbs.h"
@@ -20,7 +22,7 @@
 #include "service_settings.h"
 #include "usage.h"
 
-// `mk images`: the image store of this node.
+// `mk images`: the image store of this node, and the pushed images of its cluster.
 namespace mk::cmd {
 namespace {
 
@@ -40,6 +42,23 @@ std::vector<std::string> shown_image_names(const runtime::ImageInfo& image) {
   return image.digests.empty() ? std::vector<std::string>{"<none>"} : image.digests;
 }
 
+// The ID of a pushed image is the digest of its index or manifest.
+runtime::ImageInfo info_of(const runtime::PushedImage& image) {
+  runtime::ImageInfo out;
+  out.id = image.manifests.front();
+  out.names = {terminal_text(image.image)};
+  for (const std::string& digest : image.manifests)
+    out.digests.push_back(image.image.substr(0, image.image.rfind(':')) + "@" + digest);
+  out.size = image.bytes;
+  out.pinned = out.is_pushed = true;
+  out.platform = join(image.platforms, ",");
+  return out;
+}
+
+bool is_pushed_name(const runtime::ImageInfo& image) {
+  return image.is_pushed && !image.digests.empty() && image.digests.front().ends_with(image.id);
+}
+
 // Prints the images that a subcommand has handled: each at once as text, or all at the end as JSON.
 class ImageOutput {
  public:
@@ -51,8 +70,8 @@ class ImageOutput {
       add_item(image);
       if (is_json_) continue;
       for (const auto& name : shown_image_names(image))
-        std::printf("%-50s %-16s %s\n", name.c_str(), short_image_id(image).c_str(),
-                    human_size(image.size).c_str());
+        std::printf("%-50s %-16s %s%s\n", name.c_str(), short_image_id(image).c_str(),
+                    human_size(image.size).c_str(), is_pushed_name(image) ? " (pushed)" : "");
     }
   }
 
@@ -61,6 +80,13 @@ class ImageOutput {
     if (const auto mismatch = runtime::architecture_mismatch(shown_image_names(image).front(), image))
       std::fprintf(stderr, "mk images: warning: %s; it runs only with an emulator\n",
                    terminal_text(*mismatch).c_str());
+  }
+
+  void pushed(const PushResult& result) {
+    changed("pushed", info_of(result.image),
+            human_size(result.image.bytes) + ", of which " + human_size(result.sent_bytes) + " were sent");
+    items_.back().get_object()["sentBytes"] = result.sent_bytes;
+    std::fflush(stdout);
   }
 
   void removed(const runtime::ImageInfo& image) { changed("removed", image, short_image_id(image)); }
@@ -90,6 +116,7 @@ class ImageOutput {
                                      {"size", image.size},
                                      {"pinned", image.pinned},
                                      {"platform", api::text(image.platform)}});
+    if (is_pushed_name(image)) items_.back().get_object()["pushed"] = true;
   }
 
   const bool is_json_;
@@ -127,9 +154,9 @@ rt::Task<> pull_images(runtime::ImageStore& store, rt::Clock& clock, const insta
   const std::vector<std::string> directories{options.paths().agent(), instance::plugin_dir(options)};
   for (const std::string& name : names) {
     std::optional<Progress> progress("pulling " + name);
-    const auto image =
-        co_await runtime::pull_with_progress(store, clock, name, kubelet::node_credentials(directories, name),
-                                             report_interval(*progress), report_to(*progress));
+    const auto image = co_await runtime::pull_with_progress(
+        store, clock, name, store.pull(name, kubelet::node_credentials(directories, name)),
+        report_interval(*progress), report_to(*progress));
     progress.reset();
     if (image.ok())
       out.stored("pulled", *image);
@@ -190,6 +217,45 @@ rt::Task<> remove_images(runtime::ImageStore& store, rt::Clock& clock, ImageRemo
   if (is_prune) co_await store.discard(runtime::UnfinishedPulls::kAll);
 }
 
+// Removes the pushed names among `words`, and leaves the other words.
+void remove_pushed_names(const KubeconfigChoice& kubeconfig, const std::vector<runtime::PushedImage>& images,
+                         std::vector<std::string>& words, ImageOutput& out) {
+  constexpr std::size_t kPrefixMin = 8;
+  std::erase_if(words, [&](const std::string& word) {
+    const auto reference = runtime::parse_reference(word);
+    bool is_pushed = false;
+    for (const runtime::PushedImage& image : images) {
+      const std::string& id = image.manifests.front();
+      const bool has_id =
+          word == id || (word.size() >= kPrefixMin && id.substr(id.find(':') + 1).starts_with(word));
+      if (!has_id &&
+          !(reference.ok() && reference->digest.empty() && runtime::is_pushed_as(image, *reference)))
+        continue;
+      is_pushed = true;
+      if (const auto removed = remove_pushed_image(kubeconfig, image); removed.ok())
+        out.removed(info_of(image));
+      else
+        out.fail("cannot remove " + image.image + ": " + removed.error().message());
+    }
+    return is_pushed;
+  });
+}
+
+// A node's store belongs with the pushed images of its own cluster, whatever KUBECONFIG names.
+std::optional<KubeconfigChoice> cluster_of_images(const AdminFlags& flags) {
+  KubeconfigChoice out{flags.options().paths().admin_kubeconfig()};
+  if (flags.names_cluster()) return flags.kubeconfig();
+  if (!flags.has_node()) out = flags.kubeconfig();
+  return read_file(out.file).ok() ? std::optional(out) : std::nullopt;
+}
+
+int push_from(const AdminFlags& flags, const std::string& path, const std::string& name, ImageOutput& out) {
+  const auto pushed =
+      push_images(flags.kubeconfig(), path, name, [&out](const PushResult& each) { out.pushed(each); });
+  if (!pushed.ok()) out.fail(pushed.error().message());
+  return out.finish();
+}
+
 // The node of such a data directory is rootless.
 bool belongs_to_ordinary_user(const std::string& data_dir) {
   struct stat info {};
@@ -206,7 +272,7 @@ int fail_at(const std::string& data_dir, const Error& error) {
 }  // namespace
 
 int images(std::vector<std::string> arguments) {
-  NodeFlags flags;
+  AdminFlags flags;
   std::string name;
   flags.flags().text("name", name, "name for an image that has none, or a further name");
   ImageRemovalRequest removal;
@@ -216,14 +282,37 @@ int images(std::vector<std::string> arguments) {
   if (call.exit_code) return *call.exit_code;
   const std::string& verb = call.subcommand;
   ImageOutput out(call.is_json);
-  if (verb != "import" && verb != "pull" && !file_exists(flags.options().paths().agent())) {
-    if (verb == "list") out.list({});
-    std::fprintf(stderr,
-                 "mk images: no node has run with %s yet; --data-dir names the data directory of another\n",
-                 flags.options().data_dir.c_str());
-    return verb == "remove" ? 1 : out.finish();
+  if (verb == "push") return push_from(flags, call.operands[0], name, out);
+  removal.words = call.operands;
+  const bool has_store =
+      file_exists(flags.options().paths().agent()) && (verb == "prune" || !flags.names_cluster());
+  const auto cluster = verb == "list" || verb == "remove" ? cluster_of_images(flags) : std::nullopt;
+  std::vector<runtime::ImageInfo> listed;
+  if (cluster) {
+    // The node's own images must not wait for a server that is stopped or has no quorum.
+    const auto pushed = list_pushed_images(*cluster, has_store ? 2 : 60);
+    if (!pushed.ok() && !has_store) return fail("images", pushed.error());
+    if (!pushed.ok() && file_exists(flags.options().paths().pushed_images()))
+      std::fputs("mk images: the pushed images are left out, because the server does not answer\n", stderr);
+    const auto all = pushed.value_or(std::vector<runtime::PushedImage>());
+    std::ranges::transform(all, std::back_inserter(listed), info_of);
+    remove_pushed_names(*cluster, all, removal.words, out);
+    if (verb == "remove" && removal.words.empty()) return out.finish();
+  }
+  if (verb != "import" && verb != "pull" && !has_store) {
+    if (verb == "list") out.list(listed);
+    if (cluster)
+      for (const std::string& word : removal.words) out.fail("the cluster has no pushed image " + word);
+    else if (verb != "prune" || flags.has_node())
+      std::fprintf(stderr,
+                   "mk images: no node has run with %s yet; --data-dir names the data directory of another\n",
+                   flags.options().data_dir.c_str());
+    return verb == "remove" && !cluster ? 1 : out.finish();
   }
   if (verb != "list" && belongs_to_ordinary_user(flags.options().data_dir)) {
+    std::erase_if(arguments, [&](const std::string& each) {
+      return std::ranges::count(call.operands, each) > std::ranges::count(removal.words, each);
+    });
     arguments.insert(arguments.begin(), "images");
     return node::run_with_subordinate_ids(arguments);
   }
@@ -233,9 +322,9 @@ int images(std::vector<std::string> arguments) {
   if (!store.ok()) return fail_at(flags.options().data_dir, store.error());
   const auto clock = rt::make_real_clock();
   removal.run_dir = options.run_dir;
-  removal.words = call.operands;
+  if (verb == "list") std::ranges::move((*store)->list(), std::back_inserter(listed));
   if (verb == "list")
-    out.list((*store)->list());
+    out.list(listed);
   else if (verb == "import")
     rt::run_until_done(loop, import_file(**store, *clock, call.operands[0], name, out));
   else if (verb == "pull")

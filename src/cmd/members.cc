@@ -14,7 +14,7 @@ namespace {
 
 constexpr const char* kServers = "/mk/v1/servers";
 
-int change_member(const std::string& kubeconfig, const Invocation& call) {
+int change_member(const KubeconfigChoice& kubeconfig, const Invocation& call) {
   if (!parse_int(call.operands[0]))
     return refuse_usage("members", "ID must be a number that `mk members` shows");
   const std::string path = std::string(kServers) + "/" + call.operands[0];
@@ -24,7 +24,7 @@ int change_member(const std::string& kubeconfig, const Invocation& call) {
 }
 
 // Each server says its own.
-std::string version_of(const std::string& kubeconfig, const api::Json& server) {
+std::string version_of(const KubeconfigChoice& kubeconfig, const api::Json& server) {
   if (api::flag(server, "witness")) return "unknown";
   Question question{"GET", "/version"};
   question.server = "https://" + std::string(api::str(server, "apiAddress"));
@@ -33,7 +33,7 @@ std::string version_of(const std::string& kubeconfig, const api::Json& server) {
   return answer.ok() ? std::string(api::str(*answer, "gitVersion")) : "unknown";
 }
 
-void print(const std::string& kubeconfig, const api::Json& list) {
+void print(const KubeconfigChoice& kubeconfig, const api::Json& list) {
   std::printf("%-18s %-8s %-10s %-14s %-24s %s\n", "ID", "ROLE", "REACHABLE", "VERSION", "PEERS", "API");
   for (const auto& server : api::list(list, "items")) {
     const auto text = [&server](const char* name) { return std::string(api::str(server, name)); };
@@ -57,7 +57,7 @@ int members(std::vector<std::string> arguments) {
   AdminFlags flags;
   const Invocation call = read_invocation("members", flags, std::move(arguments));
   if (call.exit_code) return *call.exit_code;
-  const std::string kubeconfig = flags.kubeconfig();
+  const KubeconfigChoice kubeconfig = flags.kubeconfig();
   if (!call.operands.empty()) return change_member(kubeconfig, call);
   const auto answer = ask_server(kubeconfig, Question{"GET", kServers});
   if (!answer.ok()) return fail("members", answer.error());

@@ -16,7 +16,7 @@ namespace {
 constexpr std::chrono::seconds kNetworkCheckWait{45};
 
 // The names of the Ready nodes, or of those among them that still have the request.
-Result<std::vector<std::string>> ready_nodes(const std::string& kubeconfig, bool only_asked) {
+Result<std::vector<std::string>> ready_nodes(const KubeconfigChoice& kubeconfig, bool only_asked) {
   MK_ASSIGN(const api::Json list, ask_server(kubeconfig, Question{"GET", "/api/v1/nodes"}));
   std::vector<std::string> out;
   for (const api::Json& node : api::list(list, "items"))
@@ -28,7 +28,7 @@ Result<std::vector<std::string>> ready_nodes(const std::string& kubeconfig, bool
 
 }  // namespace
 
-Result<std::vector<std::string>> repeat_network_checks(const std::string& kubeconfig) {
+Result<std::vector<std::string>> repeat_network_checks(const KubeconfigChoice& kubeconfig) {
   const api::JsonObject annotations{
       {api::kCheckNetwork, std::to_string(std::chrono::system_clock::now().time_since_epoch().count())}};
   const std::string patch =

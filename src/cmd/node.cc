@@ -15,7 +15,7 @@ int nodes(std::vector<std::string> arguments) {
                         "also rotate the join tokens, in case the machine's disk is lost or stolen");
   const Invocation call = read_invocation("node", flags, std::move(arguments));
   if (call.exit_code) return *call.exit_code;
-  const std::string kubeconfig = flags.kubeconfig();
+  const KubeconfigChoice kubeconfig = flags.kubeconfig();
   const auto removed = ask_server(kubeconfig, Question{"DELETE", "/mk/v1/nodes/" + call.operands[0]});
   if (!removed.ok()) return fail("node", removed.error());
   std::printf("removed %s; its certificates are no longer accepted\n", call.operands[0].c_str());

@@ -1,5 +1,7 @@
 #include "node_flags.h"
 
+#include <sys/stat.h>
+
 #include <algorithm>
 
 #include "k3s_flags.h"
@@ -9,6 +11,7 @@
 #include "mk/base/log.h"
 #include "mk/base/real_path.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/instance/network_settings.h"
 #include "mk/instance/settings.h"
 #include "mk/podnetwork/pod_network.h"
@@ -127,6 +130,13 @@ Result<void> NodeFlags::read(std::vector<std::string> arguments) {
   if (options_.node_name.empty())
     options_.node_name = trim(read_file(options_.paths().node_name()).value_or(""));
   return ok();
+}
+
+bool NodeFlags::has_node() const {
+  struct stat info {};
+  return std::ranges::any_of(
+      std::array{options_.paths().server(), options_.paths().agent()},
+      [&info](const std::string& each) { return sys::stat(each, &info) == 0 || errno == EACCES; });
 }
 
 }  // namespace mk::cmd

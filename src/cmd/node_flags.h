@@ -21,6 +21,8 @@ class NodeFlags {
 
   const instance::Options& options() const { return options_; }
   const std::vector<std::string>& positional() const { return positional_; }
+  // Whether a server or an agent has run with the data directory, or a user who may not look cannot tell.
+  bool has_node() const;
   bool wants_help() const { return options_.help; }
   const std::string& config_file() const { return options_.config_file; }
   FlagSet& flags() { return flags_; }

@@ -27,7 +27,7 @@ void print(const std::vector<snapshots::Snapshot>& snapshots) {
   }
 }
 
-int save(const std::string& kubeconfig, const instance::Options& options, const std::string& kind,
+int save(const KubeconfigChoice& kubeconfig, const instance::Options& options, const std::string& kind,
          bool is_json) {
   const Question question{"POST", "/mk/v1/snapshots", snapshots::save_request(options, kind), kSaveSeconds};
   const auto saved =

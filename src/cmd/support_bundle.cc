@@ -71,7 +71,7 @@ class Collector {
   }
 
   const AdminFlags& flags_;
-  const std::string kubeconfig_;
+  const KubeconfigChoice kubeconfig_;
   Bundle& bundle_;
   SettingsRedactor redactor_;
   std::string problems_;

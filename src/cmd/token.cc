@@ -70,10 +70,9 @@ Result<std::string> lasting_token(const instance::Options& options) {
   return std::string(trim(*text));
 }
 
-Result<std::string> create(const std::string& kubeconfig, const Ending& wanted) {
+Result<std::string> create(const KubeconfigChoice& kubeconfig, const Ending& wanted) {
   pki::JoinToken token;
-  MK_ASSIGN(const std::string text, read_file(kubeconfig));
-  MK_ASSIGN(const pki::Kubeconfig config, pki::parse_kubeconfig(text));
+  MK_ASSIGN(const pki::Kubeconfig config, read_kubeconfig(kubeconfig));
   token.ca_hash = pki::ca_hash(config.ca_pem);
   const std::string id = random_token(6), secret = random_token(16);
   token.password = id + "." + secret;
@@ -93,7 +92,7 @@ Result<std::string> create(const std::string& kubeconfig, const Ending& wanted) 
   return token.str();
 }
 
-int list_tokens(const std::string& kubeconfig, bool is_json) {
+int list_tokens(const KubeconfigChoice& kubeconfig, bool is_json) {
   const auto found =
       ask_server(kubeconfig, Question{"GET", std::string(kSecrets) + "?fieldSelector=type%3D" + kType});
   if (!found.ok()) return fail("token", found.error());
@@ -114,7 +113,7 @@ int list_tokens(const std::string& kubeconfig, bool is_json) {
   return 0;
 }
 
-int delete_tokens(const std::string& kubeconfig, const std::vector<std::string>& words) {
+int delete_tokens(const KubeconfigChoice& kubeconfig, const std::vector<std::string>& words) {
   for (const std::string& word : words) {
     const std::string id = word.substr(0, word.find('.'));
     const auto gone = ask_server(kubeconfig, Question{"DELETE", std::string(kSecrets) + "/" + kPrefix + id});
@@ -126,7 +125,7 @@ int delete_tokens(const std::string& kubeconfig, const std::vector<std::string>&
 
 }  // namespace
 
-int rotate_tokens(const std::string& kubeconfig, bool agent, bool server, const std::string& wanted) {
+int rotate_tokens(const KubeconfigChoice& kubeconfig, bool agent, bool server, const std::string& wanted) {
   api::JsonObject body;
   body["agent"] = agent;
   body["server"] = server;
@@ -167,6 +166,8 @@ int token(std::vector<std::string> arguments) {
       return refuse_usage("token", "rotate takes agent or server");
     return rotate_tokens(flags.kubeconfig(), which != "server", which != "agent", wanted);
   }
+  if (flags.flags().is_named("context") && (ttl.empty() || prints_command))
+    return refuse_usage("token", "with --context, create needs --ttl and cannot print the join command");
   auto saved = prints_command ? read_file(flags.options().paths().join_url()) : std::string();
   if (!saved.ok())
     return fail("token", std::move(saved).error().wrap("--print-join-command needs root on a server"));

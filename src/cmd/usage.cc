@@ -47,6 +47,11 @@ std::string find_mistake(const Command& command, const Invocation& call) {
   return "";
 }
 
+bool is_for_this_node(const Command& command, const Invocation& call) {
+  const auto form = std::ranges::find(command.forms, call.subcommand, &Form::subcommand);
+  return form != command.forms.end() && form->reach == Reach::kThisNode;
+}
+
 Invocation match_form(std::string_view name, std::vector<std::string> words, bool is_json) {
   const Command& command = command_named(name);
   Invocation call{std::nullopt, "", std::move(words), is_json};
@@ -73,7 +78,18 @@ Invocation read_invocation(std::string_view command, NodeFlags& flags, std::vect
   if (const auto read = flags.read(std::move(arguments)); !read.ok())
     return {refuse_usage(command, read.error().message())};
   if (flags.wants_help()) return {show_help(command, flags.flags())};
-  return match_form(command, flags.positional(), *is_json);
+  Invocation call = match_form(command, flags.positional(), *is_json);
+  if (call.exit_code || !is_for_this_node(command_named(command), call)) return call;
+  if (flags.flags().is_named("context"))
+    return {refuse_usage(command, "this command works only on this machine, so it takes no --context")};
+  if (!flags.has_node())
+    fmt::print(stderr, "mk {}: this command works only on this machine, where no node has run with {}{}\n",
+               command, flags.options().data_dir,
+               call.subcommand == "import" ? "; `mk images push` sends an image to a cluster" : "");
+  else if (flags.flags().is_named("kubeconfig"))
+    fmt::print(stderr, "mk {}: this command works only on this machine, whatever --kubeconfig names\n",
+               command);
+  return call;
 }
 
 Invocation read_invocation(std::string_view command, FlagSet flags, std::vector<std::string> arguments) {

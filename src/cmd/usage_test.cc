@@ -17,10 +17,11 @@ bool has(const std::string& text, const std::string& part) {
 // The kubeconfig that these arguments lead to, with KUBECONFIG set to `listed`.
 std::string chosen(std::vector<std::string> arguments, const std::string& listed) {
   ::setenv("KUBECONFIG", listed.c_str(), 1);
+  ::setenv("HOME", "/none", 1);
   cmd::AdminFlags flags;
   arguments.insert(arguments.end(), {"--config", "/none.yaml"});
   REQUIRE(flags.read(arguments).ok());
-  std::string out = flags.kubeconfig();
+  std::string out = flags.kubeconfig().file;
   ::unsetenv("KUBECONFIG");
   return out;
 }
@@ -59,7 +60,7 @@ TEST_CASE("a verb finds its server by flag, data directory, KUBECONFIG or the se
 TEST_CASE("who asks no server is told which one, and how to ask another") {
   TempDir dir;
   const std::string path = dir.path() + "/none.yaml";
-  const auto answer = cmd::ask_server(path, {});
+  const auto answer = cmd::ask_server({path}, {});
   REQUIRE(!answer.ok());
   CHECK(has(answer.error().message(), path));
   CHECK(has(answer.error().message(), "--data-dir"));

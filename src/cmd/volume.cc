@@ -21,7 +21,7 @@ namespace mk::cmd {
 namespace {
 
 // A kubelet measures the volumes that its pods have mounted. A node that does not answer is asked only once.
-std::optional<std::int64_t> used_bytes(const std::string& kubeconfig, const std::string& node,
+std::optional<std::int64_t> used_bytes(const KubeconfigChoice& kubeconfig, const std::string& node,
                                        const std::string& claim, std::set<std::string>& silent) {
   if (claim.empty() || silent.contains(node)) return std::nullopt;
   const auto usage =
@@ -50,7 +50,7 @@ std::string describe_backup(const api::Object& volume, api::JsonObject& item) {
   return "not saved: " + terminal_text(reason);
 }
 
-int list_volumes(const std::string& kubeconfig, bool is_json) {
+int list_volumes(const KubeconfigChoice& kubeconfig, bool is_json) {
   const auto listed = ask_server(kubeconfig, Question{"GET", "/api/v1/persistentvolumes"});
   if (!listed.ok()) return fail("volume", listed.error());
   std::set<std::string> silent;
@@ -94,7 +94,7 @@ struct OperationFlags {
     flags.boolean("skip-checks", spec.skips_checks, kSkipChecksHelp);
   }
 
-  int run(const std::string& kubeconfig, const Invocation& call, bool mirrors) {
+  int run(const KubeconfigChoice& kubeconfig, const Invocation& call, bool mirrors) {
     using enum mk::volumes::OperationType;
     spec.type = call.subcommand == "undelete" ? kUndelete : mirrors ? kConvert : kMove;
     if (!call.operands.empty()) {

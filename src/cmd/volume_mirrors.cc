@@ -17,11 +17,12 @@ namespace mk::cmd {
 namespace {
 
 struct MirroredVolume {
-  std::string kubeconfig, path;
+  KubeconfigChoice kubeconfig;
+  std::string path;
   api::Object object = {};
   api::mirror::Record record = {};
 
-  static Result<MirroredVolume> of(const std::string& kubeconfig, const api::Key& claim) {
+  static Result<MirroredVolume> of(const KubeconfigChoice& kubeconfig, const api::Key& claim) {
     MK_ASSIGN(
         const api::Json found,
         ask_server(kubeconfig, Question{"GET", fmt::format("/api/v1/namespaces/{}/persistentvolumeclaims/{}",
@@ -132,7 +133,8 @@ std::string describe_copies(const api::Object& volume, api::JsonObject& item) {
 }
 
 // A repair is followed by another comparison, whose result counts.
-Result<void> verify_volume(const std::string& kubeconfig, const api::Key& claim, const std::string& keep) {
+Result<void> verify_volume(const KubeconfigChoice& kubeconfig, const api::Key& claim,
+                           const std::string& keep) {
   constexpr int kIdleSecondsMax = 300;  // Each range of a comparison changes the record.
   MK_ASSIGN(MirroredVolume volume, MirroredVolume::of(kubeconfig, claim));
   const api::mirror::Comparison before = volume.record.comparison();
@@ -170,8 +172,8 @@ Result<void> verify_volume(const std::string& kubeconfig, const api::Key& claim,
                "the nodes do not compare the copies; `mk doctor` says why. The request stays");
 }
 
-Result<void> recover_volume(const std::string& kubeconfig, const api::Key& claim, const std::string& node,
-                            bool is_accepted) {
+Result<void> recover_volume(const KubeconfigChoice& kubeconfig, const api::Key& claim,
+                            const std::string& node, bool is_accepted) {
   MK_ASSIGN(MirroredVolume volume, MirroredVolume::of(kubeconfig, claim));
   const api::mirror::Record record = volume.record;
   const api::mirror::Copy* const waiting = record.copy_with_later_peer();

@@ -2,6 +2,7 @@
 
 #include <string>
 
+#include "kubeconfig_choice.h"
 #include "mk/api/object.h"
 
 // The parts of `mk volume` for mirrored volumes.
@@ -11,8 +12,9 @@ namespace mk::cmd {
 // row.
 std::string describe_copies(const api::Object& volume, api::JsonObject& item);
 // Waits for a comparison of the copies. With `keep`, that node's copy first repairs the known difference.
-Result<void> verify_volume(const std::string& kubeconfig, const api::Key& claim, const std::string& keep);
-Result<void> recover_volume(const std::string& kubeconfig, const api::Key& claim, const std::string& node,
-                            bool is_accepted);
+Result<void> verify_volume(const KubeconfigChoice& kubeconfig, const api::Key& claim,
+                           const std::string& keep);
+Result<void> recover_volume(const KubeconfigChoice& kubeconfig, const api::Key& claim,
+                            const std::string& node, bool is_accepted);
 
 }  // namespace mk::cmd

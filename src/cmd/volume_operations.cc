@@ -65,7 +65,7 @@ void print_moved(const api::Json& result, const mk::volumes::OperationSpec& spec
 
 }  // namespace
 
-int run_volume_operation(const std::string& kubeconfig, const mk::volumes::OperationSpec& spec,
+int run_volume_operation(const KubeconfigChoice& kubeconfig, const mk::volumes::OperationSpec& spec,
                          bool is_dry_run, bool is_json) {
   const bool is_restore = spec.type == OperationType::kRestore;
   const std::string verb = spec.is_move() ? "move" : is_restore ? "restore" : "undelete";

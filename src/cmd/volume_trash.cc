@@ -30,7 +30,7 @@ std::string trash_route(const std::string& node) {
   return "/api/v1/nodes/" + url_encode(node) + "/proxy" + mk::volumes::kTrashPath;
 }
 
-Result<std::vector<TrashEntry>> read_node_trash(const std::string& kubeconfig, const std::string& node) {
+Result<std::vector<TrashEntry>> read_node_trash(const KubeconfigChoice& kubeconfig, const std::string& node) {
   const auto answer = ask_server(kubeconfig, Question{"GET", trash_route(node), "", 10});
   if (!answer.ok())
     return answer.error().is(Reason::kNotFound) ? Error(Reason::kNotFound, "its release of mk has no trash")
@@ -42,7 +42,7 @@ Result<std::vector<TrashEntry>> read_node_trash(const std::string& kubeconfig, c
 }
 
 // The entries of a claim are in the order of their times, after its outdated copies.
-Result<ClusterTrash> read_cluster_trash(const std::string& kubeconfig) {
+Result<ClusterTrash> read_cluster_trash(const KubeconfigChoice& kubeconfig) {
   MK_ASSIGN(const api::Json nodes, ask_server(kubeconfig, Question{"GET", "/api/v1/nodes"}));
   ClusterTrash out;
   for (const api::Json& each : api::list(nodes, "items")) {
@@ -63,7 +63,7 @@ Result<ClusterTrash> read_cluster_trash(const std::string& kubeconfig) {
 
 }  // namespace
 
-int list_deleted_volumes(const std::string& kubeconfig, bool is_json) {
+int list_deleted_volumes(const KubeconfigChoice& kubeconfig, bool is_json) {
   const auto trash = read_cluster_trash(kubeconfig);
   if (!trash.ok()) return fail("volume", trash.error());
   static constexpr char kRow[] = "{:<14}  {:<32} {:<16} {:>8}  {:<20}  {}{}{}\n";
@@ -84,7 +84,7 @@ int list_deleted_volumes(const std::string& kubeconfig, bool is_json) {
   return 0;
 }
 
-int purge_deleted_volumes(const std::string& kubeconfig, const std::string& target) {
+int purge_deleted_volumes(const KubeconfigChoice& kubeconfig, const std::string& target) {
   const bool is_id = mk::volumes::is_trash_id(target);
   if (!is_id && (target.find('/') == std::string::npos || target.ends_with('/')))
     return refuse_usage("volume", "purge needs an ID from `mk volume list --deleted`, or NS/CLAIM");

@@ -51,8 +51,8 @@ rt::Task<> pass_on(net::BodyReader& from, net::WebSocket& to) {
 
 class LocalDoor : public Door {
  public:
-  LocalDoor(net::HttpClient& api, rt::Clock& clock, std::string secret, doctor::Target target)
-      : api_(api), pages_(api, clock, {}, std::move(target)), secret_(std::move(secret)) {}
+  LocalDoor(net::HttpClient& api, rt::Clock& clock, std::string secret, Site site)
+      : api_(api), pages_(api, clock, {}, std::move(site)), secret_(std::move(secret)) {}
 
   Result<void> listen(rt::Loop& loop, rt::Clock& clock, int port) {
     net::Handler handler = [this](ExchangePtr exchange) { return answer(std::move(exchange)); };
@@ -141,8 +141,8 @@ class LocalDoor : public Door {
 }  // namespace
 
 Result<std::unique_ptr<Door>> open_door(rt::Loop& loop, rt::Clock& clock, net::HttpClient& api, int port,
-                                        std::string secret, doctor::Target target) {
-  auto door = std::make_unique<LocalDoor>(api, clock, std::move(secret), std::move(target));
+                                        std::string secret, Site site) {
+  auto door = std::make_unique<LocalDoor>(api, clock, std::move(secret), std::move(site));
   MK_TRY(door->listen(loop, clock, port));
   return std::unique_ptr<Door>(std::move(door));
 }

@@ -171,11 +171,9 @@ rt::Task<Result<std::string>> Pages::find(std::string ns, std::optional<std::str
   if (!read.ok() && !(read.error().is(Reason::kServiceUnavailable) && cluster.has("servers")))
     co_return read.error();
   auto found = co_await examination.findings();
-  for (auto& each : found) {
-    doctor::name_target(each, target_);
-    each.what = each.summary();
-  }
-  co_return api::to_json(JsonObject{{"findings", doctor::findings_json(found)},
+  for (auto& each : found) each.what = each.summary();
+  co_return api::to_json(JsonObject{{"site", api::text(site_.name)},
+                                    {"findings", doctor::findings_json(found, site_.reader)},
                                     {"unchecked", api::texts(cluster.unchecked)},
                                     {"unread", api::texts(cluster.forbidden)}});
 }

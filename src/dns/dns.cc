@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "announcer.h"
 #include "mk/base/files.h"
 #include "mk/base/ip.h"
 #include "mk/base/log.h"
@@ -32,6 +33,13 @@ class DnsImpl : public Dns {
         clock_(clock),
         options_(std::move(options)),
         feed_(client, clock, random, [this] { changed_.notify_all(); }),
+        local_names_(
+            feed_.services(), feed_.slices(), options_,
+            [this](const api::Object& about, const char* reason, std::string message) {
+              feed_.files().warn(about, reason, std::move(message));
+            },
+            [this] { changed_.notify_all(); }),
+        announcer_(loop, clock, local_names_, options_.local_names),
         group_(loop.executor()) {}
 
   rt::Task<Result<void>> start() override;
@@ -55,9 +63,11 @@ class DnsImpl : public Dns {
   rt::Clock& clock_;
   DnsOptions options_;
   std::vector<Server> named_upstreams_, upstreams_;  // with and without this server itself
-  bool upstreams_changed_ = false;
+  bool state_changed_ = false;
   rt::Event changed_;
   ZoneFeed feed_;
+  LocalNames local_names_;
+  Announcer announcer_;
   std::vector<net::BoundPort> ports_;  // one for each address; they stay bound while the child restarts
   std::optional<rt::ServerProcess> child_;
   rt::Group group_;
@@ -81,6 +91,7 @@ rt::Task<Result<void>> DnsImpl::start() {
   if (!child_->is_running()) MK_CO_TRY(co_await start_child());
   feed_.start(group_);
   group_.spawn("dns process", supervise());
+  if (options_.local_names.announces) group_.spawn("announce local names", announcer_.run());
   if (upstreams_.empty())
     kLog.warn("no upstream DNS server: only names of the cluster resolve", "resolv_conf",
               options_.resolv_conf);
@@ -91,6 +102,7 @@ rt::Task<Result<void>> DnsImpl::start() {
 
 rt::Task<> DnsImpl::stop() {
   co_await group_.stop();
+  co_await announcer_.end_process();
   child_.reset();
   ports_.clear();
 }
@@ -152,9 +164,13 @@ rt::Task<> DnsImpl::send_updates() {
   feed_.rewind();
   bool is_serving = false;
   for (std::string sent_state;;) {
+    if (feed_.is_synced() && local_names_.refresh()) {
+      state_changed_ = true;
+      announcer_.names_changed();
+    }
     std::string frames = feed_.take_updates();
-    if (!feed_.has_updates() && (feed_.take_state_change() || upstreams_changed_)) {
-      upstreams_changed_ = false;
+    if (!feed_.has_updates() && (feed_.take_state_change() || state_changed_)) {
+      state_changed_ = false;
       if (std::string state = state_frame(); state != sent_state) frames += sent_state = std::move(state);
     }
     if (frames.empty()) {
@@ -173,6 +189,8 @@ std::string DnsImpl::state_frame() const {
   ServerState state;
   state.cluster_domain = options_.cluster_domain;
   state.gateway_aliases = options_.gateway_aliases;
+  for (const auto& [host, service] : local_names_.table())
+    state.local_names[host] = service.name + "." + service.ns + ".svc." + options_.cluster_domain;
   state.is_synced = feed_.is_synced();
   state.logs_debug = Log::enabled(LogLevel::kDebug);
   state.upstreams = upstreams_;
@@ -205,7 +223,7 @@ void DnsImpl::set_upstreams(std::vector<Server> found) {
     kLog.warn("ignoring an upstream DNS server that is this server itself", "address", server.address);
     return true;
   });
-  upstreams_changed_ = true;
+  state_changed_ = true;
   changed_.notify_all();
 }
 

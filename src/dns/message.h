@@ -23,6 +23,7 @@ enum Type : std::uint16_t {
   kAaaa = 28,
   kSrv = 33,
   kOpt = 41,
+  kNsec = 47,
   kIxfr = 251,
   kAxfr = 252,
   kAny = 255,

@@ -64,7 +64,24 @@ rt::Task<std::string> Responder::finish(Query query) {
   } else {
     query.resolution.answer.rcode = kServFail;
   }
+  add_local_name(query.message.questions[0], query.resolution.answer);
   co_return encode_answer(query);
+}
+
+// Many companies have a DNS zone such as corp.local. A tenant's name must not hide one of that zone, and one
+// with several labels not even while the zone's servers fail.
+void Responder::add_local_name(const Question& question, Answer& answer) const {
+  if (local_names_.empty() || answer.rcode == kNoError) return;
+  const std::string host = name_to_text(question.name);
+  const auto found = local_names_.find(host);
+  if (found == local_names_.end() || (answer.rcode != kNxDomain && std::ranges::count(host, '.') > 1)) return;
+  const auto service = name_from_text(found->second);
+  if (!service) return;
+  answer = answerer_.answer({*service, question.type, kClassIn});
+  answer.authorities.clear();
+  answer.additionals.clear();
+  std::erase_if(answer.answers, [](const Record& each) { return each.type != kA && each.type != kAaaa; });
+  for (Record& each : answer.answers) each.name = question.name;
 }
 
 std::string Responder::encode_answer(const Query& query) {

@@ -27,16 +27,20 @@ class Responder {
   Responder(const Answerer& answerer, Forwarder& forwarder, std::function<bool()> synced)
       : answerer_(answerer), forwarder_(forwarder), synced_(std::move(synced)) {}
 
+  // As in ServerState.
+  void set_local_names(std::map<std::string, std::string> names) { local_names_ = std::move(names); }
   Query read(std::string_view packet, bool udp);
   // For a query that read() left unready.
   rt::Task<std::string> finish(Query query);
 
  private:
+  void add_local_name(const Question& question, Answer& answer) const;
   std::string encode_answer(const Query& query);
 
   const Answerer& answerer_;
   Forwarder& forwarder_;
   std::function<bool()> synced_;
+  std::map<std::string, std::string> local_names_;
 };
 
 }  // namespace mk::dns

@@ -100,6 +100,7 @@ rt::Task<Result<void>> QueryServer::follow_updates(rt::AsyncFd channel) {
 }
 
 Result<void> QueryServer::apply_updates(rt::FrameBuffer& updates) {
+  bool has_new_state = false;
   for (;;) {
     MK_ASSIGN(const auto frame, updates.next());
     if (!frame) break;
@@ -107,13 +108,16 @@ Result<void> QueryServer::apply_updates(rt::FrameBuffer& updates) {
     MK_TRY(apply_update(*frame, next_zone_ ? *next_zone_ : zone_, state));
     if (!state) continue;
     state_ = std::move(state);
+    has_new_state = true;
     if (next_zone_) zone_ = std::move(*next_zone_);
     next_zone_.reset();
   }
   if (!state_) return ok();
   if (state_->logs_debug) Log::set_level(LogLevel::kDebug);
   forwarder_.set_servers(state_->upstreams);
-  return responder_ ? ok() : begin_serving();
+  if (!responder_) MK_TRY(begin_serving());
+  if (has_new_state) responder_->set_local_names(state_->local_names);
+  return ok();
 }
 
 // The first state follows the zone. So after a restart, queries wait in the sockets until they can be

@@ -62,6 +62,10 @@ ServerState take_state(rt::PayloadReader& in) {
     if (const auto range = IpRange::parse(text)) state.client_ranges.push_back(*range);
   state.client_addresses = take_texts(in);
   state.gateway_aliases = take_texts(in);
+  for (auto left = in.count(); left > 0; --left) {
+    const std::string host(in.text());
+    state.local_names[host] = in.text();
+  }
   return state;
 }
 
@@ -116,6 +120,11 @@ void append_state(std::string& out, const ServerState& state) {
   for (const IpRange& range : state.client_ranges) rt::append_text(payload, range.str());
   append_texts(payload, state.client_addresses);
   append_texts(payload, state.gateway_aliases);
+  rt::append_number(payload, state.local_names.size());
+  for (const auto& [host, service] : state.local_names) {
+    rt::append_text(payload, host);
+    rt::append_text(payload, service);
+  }
   rt::append_frame(out, kStateUpdate, payload);
 }
 

@@ -24,6 +24,7 @@ struct ServerState {
   std::vector<IpRange> client_ranges;
   std::vector<std::string> client_addresses;  // sorted
   std::vector<std::string> gateway_aliases;
+  std::map<std::string, std::string> local_names;  // "notes.local" -> the full name of its Service
 };
 
 void append_state(std::string& out, const ServerState& state);

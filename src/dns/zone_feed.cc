@@ -9,7 +9,6 @@
 namespace mk::dns {
 namespace {
 
-constexpr const char* kServiceIndex = "service";
 constexpr const char* kDnsService = "kube-system/kube-dns";
 constexpr std::size_t kBatchBytes = 64 << 10;
 

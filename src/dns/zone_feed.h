@@ -15,10 +15,15 @@ namespace mk::dns {
 // the names of changed objects, so a slow reader costs at most one entry for each object.
 class ZoneFeed {
  public:
+  static constexpr const char* kServiceIndex = "service";  // of slices()
+
   // `changed` is called when there is something new to take, and when the zone has become complete.
   ZoneFeed(client::Client& client, rt::Clock& clock, rt::Random& random, std::function<void()> changed);
 
   void start(rt::Group& group);
+  client::Informer& services() { return services_; }
+  client::Informer& slices() { return slices_; }
+  FileFeed& files() { return files_; }
   bool is_synced() const { return services_.synced() && slices_.synced(); }
   rt::Task<> wait_for_files() { return files_.wait_synced(); }
   // The addresses of the endpoints of kube-system/kube-dns, which are nodes.

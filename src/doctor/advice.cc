@@ -50,9 +50,16 @@ void mind_pod_volumes(corev1::PodSpec spec, Advice& advice) {
 }
 
 AdviceStep delete_revision(const Object& pod) {
-  return kubectl_in(pod.ns(), "delete pod")
-      .with("--field-selector metadata.name={} -l controller-revision-hash={}",
-            {pod.name(), pod.label("controller-revision-hash")});
+  const std::string_view revision = pod.label("controller-revision-hash");
+  AdviceStep out =
+      kubectl_in(pod.ns(), "delete pod")
+          .with("--field-selector metadata.name={} -l controller-revision-hash={}", {pod.name(), revision});
+  out.request = {"DELETE",
+                 fmt::format("/api/v1/namespaces/{}/pods?fieldSelector=metadata.name%3D{}&labelSelector="
+                             "controller-revision-hash%3D{}",
+                             url_encode(pod.ns()), url_encode(pod.name()), url_encode(revision)),
+                 ""};
+  return out;
 }
 
 Advice patch_advice(const Object& object, const Object& target, api::JsonArray operations, Effect effect) {
@@ -126,7 +133,12 @@ api::Json patch_operation(const char* op, std::string_view path, api::Json value
 AdviceStep patch(const Object& object, api::JsonArray operations) {
   if (!object.uid().empty())
     operations.insert(operations.begin(), patch_operation("test", "/metadata/uid", api::text(object.uid())));
-  return kubectl("patch", object).with("--type json -p {}", {api::to_json(operations)});
+  const std::string body = api::to_json(operations);
+  AdviceStep out = kubectl("patch", object).with("--type json -p {}", {body});
+  for (const Collection& each : collections())
+    if (each.api_version == object.api_version() && each.kind == object.kind() && each.field_selector.empty())
+      out.request = {"PATCH", each.path(object.ns()) + "/" + url_encode(object.name()), body};
+  return out;
 }
 
 std::optional<Advice> replace_value(const Cluster& cluster, const Object& object,

@@ -4,7 +4,6 @@
 #include "cluster_fixture.h"
 #include "mk/base/finding_reasons.h"
 #include "mk/base/strings.h"
-#include "mk/doctor/target.h"
 #include "mk/pki/certificate.h"
 
 using namespace mk;
@@ -243,8 +242,7 @@ TEST_CASE("A server's finding is read from an earlier, this and a later release"
   const auto read = [](const char* yaml) { return doctor::finding_from_json(api::parse_yaml(yaml).value()); };
   Finding earlier = read("{about: machine a, reason: DiskFull, what: w, cure: 'mk backup now    # later'}");
   CHECK(earlier.severity == Severity::kCritical);
-  doctor::name_target(earlier, {"/site.yaml"});
-  CHECK(doctor::cure_of(earlier) == "mk backup now --kubeconfig /site.yaml    # later");
+  CHECK(render(earlier.advice, {"/site.yaml"}).line() == "mk backup now --kubeconfig /site.yaml    # later");
   const Finding later =
       read("{about: a, reason: New, severity: note, what: w, cure: 'rm x    # on b, if c', decision: true}");
   CHECK(later.shown_reason() == "New");

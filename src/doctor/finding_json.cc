@@ -14,6 +14,17 @@ api::Json reference_json(const Finding::Reference& object) {
                          {"name", object.name}};
 }
 
+// Empty unless the requests are the whole repair.
+api::JsonArray requests_json(const Advice& advice) {
+  api::JsonArray out;
+  for (const AdviceStep& step : advice.steps) {
+    if (!advice.is_repair() || !step.request) return {};
+    out.push_back(api::JsonObject{
+        {"method", step.request->method}, {"path", step.request->path}, {"body", step.request->body}});
+  }
+  return out;
+}
+
 }  // namespace
 
 api::JsonArray findings_json(const std::vector<Finding>& findings, const AdviceReader& reader) {
@@ -29,6 +40,7 @@ api::JsonArray findings_json(const std::vector<Finding>& findings, const AdviceR
     if (!shown.advice.command.empty()) item["command"] = shown.advice.command;
     if (each.advice.is_repair()) item["repairs"] = true;
     if (each.advice.kind == Advice::Kind::kDecision) item["decision"] = true;
+    if (auto requests = requests_json(each.advice); !requests.empty()) item["requests"] = std::move(requests);
     if (each.object) item["object"] = reference_json(*each.object);
     if (!each.alike.empty())
       std::ranges::transform(each.alike, std::back_inserter(item["alike"].emplace_array()), reference_json);

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include "mk/api/upgrade_plan.h"
 #include "mk/base/strings.h"
 #include "rules.h"
 
@@ -124,6 +125,14 @@ Findings examine_nodes(const Cluster& cluster) {
       out.push_back(
           {subject, "SchedulingDisabled", "it is cordoned, so no new pods are scheduled on it",
            decide(AdviceStep::on_cluster("mk kubectl uncordon {}", {name}), "if its maintenance has ended")});
+    // A drain may take long, and a Plan reports its own failure.
+    if (api::flag(node, "spec.unschedulable") &&
+        !entry(node, "metadata.annotations", api::kUpgradeCordoned).empty() &&
+        entry(node, "metadata.annotations", api::kUpgradeFailed).empty()) {
+      out.back().severity = Severity::kNote;
+      out.back().what = "a Plan has cordoned it for its turn";
+      out.back().advice = inspect("mk kubectl get plans");
+    }
   }
   return out;
 }

@@ -10,6 +10,7 @@
 #include "mk/api/editors/corev1.h"
 #include "mk/api/editors/discoveryv1.h"
 #include "mk/api/load_balancers.h"
+#include "mk/api/local_names.h"
 #include "mk/api/nodes.h"
 #include "mk/api/pods.h"
 #include "mk/api/resource.h"
@@ -189,6 +190,7 @@ api::Object Registration::own_slice(IpFamily family) const {
   annotations[api::kProxyProtocolAnnotation].set(proxy_protocol_);
   if (!wanted.empty()) annotations[api::kWantedPortsAnnotation].set(join(wanted, ","));
   if (!port_owners_.empty()) annotations[api::kWebPortOwnersAnnotation].set(port_owners_);
+  if (!local_hosts_.empty()) annotations[api::kLocalNamesAnnotation].set(local_hosts_);
   if (!findings_.empty()) annotations[kFindingsAnnotation].set(findings_);
   return slice.finish();
 }

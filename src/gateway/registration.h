@@ -33,6 +33,9 @@ class Registration {
   const api::Object& node() const { return node_; }
   const api::Object& service() const { return service_; }
   bool is_ready_gateway(std::string_view node) const;  // as its slices say
+  void set_local_hosts(std::string text) {
+    local_hosts_ = std::move(text);
+  }  // as local_hosts.h describes them
   // Without `bindings` this node serves nothing. The Service is created if `has_routes`. `findings` is the
   // text of finding_list.h.
   rt::Task<Result<void>> publish(bool has_routes, std::vector<Binding> bindings, std::string findings);
@@ -50,7 +53,7 @@ class Registration {
   std::vector<api::GatewayEndpoint> endpoints_;
   std::vector<std::string> published_, of_others_;  // addresses of the ready gateways
   std::vector<Binding> bindings_;                   // those that the Service leads to
-  std::string proxy_protocol_, port_owners_, findings_;
+  std::string proxy_protocol_, port_owners_, findings_, local_hosts_;
   bool has_published_ = false;
 };
 

@@ -66,6 +66,9 @@ class Relay final : public Gateway {
 
   void start() override { group_.spawn("gateway relay", run()); }
   rt::Task<> stop() override { return group_.stop(); }
+  bool serves_web() const override {
+    return front_.is_running() && !(missing_.contains(kHttpPort) && missing_.contains(kHttpsPort));
+  }
   void see(const api::GatewayView& view) override {
     for (const auto& each : view.endpoints)
       if (each.node == options_.node_name) group_.spawn("withdraw the gateway", withdraw(each.slice));

@@ -29,6 +29,8 @@ Result<void> check_heartbeat(Options& options) {
 }
 
 Result<void> check_gateway(Options& options) {
+  if (options.mdns != "auto" && options.mdns != "on" && options.mdns != "off")
+    return Error(Reason::kInvalid, "--mdns must be auto, on or off, not \"" + options.mdns + "\"");
   const std::string& mode = options.gateway;
   if (mode == "auto" || mode == "full" || mode == "relay" || mode == "off") return ok();
   return Error(Reason::kInvalid, "--gateway must be auto, full, relay or off, not \"" + mode + "\"");
@@ -193,6 +195,10 @@ std::vector<Setting> node_settings() {
       Setting("offline-state", &Options::offline_state,
               "what the node saves to start its pods without a server: all, no-secrets, none, or auto, which "
               "saves Secrets if the cluster permits it"),
+      Setting("mdns", &Options::mdns,
+              "announce .local names by multicast DNS: on, off, or auto, which follows the servers, and is "
+              "on in a "
+              "new cluster without the CIS profile"),
       Setting("resolv-conf", &Options::resolv_conf, "resolv.conf file with the upstream DNS servers")
           .as_in_k3s()
           .k3s_variable("K3S_RESOLV_CONF"),
@@ -484,7 +490,7 @@ std::vector<Setting> alert_settings() {
               "dead site")
           .secret(),
       Setting("site-name", &Options::site_name,
-              "name of the site in alerts (default: node-name)"),
+              "name of the site in alerts, in the console and in kubeconfigs (default: node-name)"),
       Setting("alert-container-output", &Options::alert_container_output,
               "let alerts quote a line of a failing container's log, which may contain a secret"),
   };

@@ -213,9 +213,9 @@ void set_options(Transfer& transfer, const CurlLimits& limits, curl_slist* heade
   set(CURLOPT_FOLLOWLOCATION, follow ? 1L : 0L);  // libcurl keeps Authorization from other hosts
   set(CURLOPT_MAXREDIRS, static_cast<long>(kRedirectsMax));
   // Ours, and nothing of the environment behind it; libcurl copies both.
+  const Environment variables = transfer.request.pulls_image ? variable_for_images : environment_variable;
   set(CURLOPT_PROXY,
-      c_string(proxy_for(transfer.request.url,
-                         transfer.request.pulls_image ? variable_for_images : environment_variable)));
+      c_string(transfer.request.is_direct ? std::string() : proxy_for(transfer.request.url, variables)));
   set(CURLOPT_NOPROXY, "");
   set(CURLOPT_USERAGENT, "mk");
   set(CURLOPT_HTTPHEADER, headers);

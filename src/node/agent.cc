@@ -308,6 +308,7 @@ Result<void> AgentRole::make_worker(const instance::Membership& membership) {
   MK_ASSIGN(worker.node_ips, own_addresses(membership));
   worker.kubelet_identity = identity_of(membership);
   worker.client_certificate = membership.client;
+  worker.server_urls = [this] { return servers_->urls(); };
   worker.alone = true;
   worker.always_pulls_images = network_.always_pulls_images;
   client::Client& client = state_->client(offline::NodeState::User::kKubelet);

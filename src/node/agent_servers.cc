@@ -180,4 +180,12 @@ rt::Task<> AgentServers::stop() {
   co_await group_.stop();
 }
 
+std::vector<std::string> AgentServers::urls() const {
+  std::vector<std::string> out{http_->current()};
+  for (const auto* known : {&ready_, &listed_})
+    for (const std::string& url : *known)
+      if (std::ranges::count(out, url) == 0) out.push_back(url);
+  return out;
+}
+
 }  // namespace mk::node

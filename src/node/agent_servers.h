@@ -28,6 +28,7 @@ class AgentServers {
                std::unique_ptr<client::AnyServer> http, std::string file);
 
   client::AnyServer& http() { return *http_; }
+  std::vector<std::string> urls() const;  // the one in use first
   // Follows the Service's endpoints through `client`, which speaks over http(). `told` hears of all servers.
   using Told = std::function<void(const std::vector<std::string>& urls)>;
   void follow(client::Client& client, int heartbeat_seconds, Told told);

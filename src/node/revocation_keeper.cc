@@ -17,8 +17,9 @@ namespace {
 constexpr Log kLog("node");
 constexpr std::size_t kDeletedTokensMax = 1024;
 
+// The token of `mk kubeconfig` is bound to its Secret, so the deletion of either kind revokes a token.
 bool holds_bootstrap_token(const api::Object& secret) {
-  return secret.name().starts_with("bootstrap-token-");
+  return secret.name().starts_with("bootstrap-token-") || secret.name().starts_with("mk-kubeconfig-");
 }
 
 Result<void> unless_gone(Result<api::Object> deleted) {

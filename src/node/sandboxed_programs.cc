@@ -6,7 +6,7 @@
 namespace mk::node {
 
 std::vector<const rt::SandboxedProgram*> sandboxed_programs() {
-  return {&dns::kQueryServer, &runtime::kDecompressor, &runtime::kTarParser};
+  return {&dns::kQueryServer, &dns::kMulticastResponder, &runtime::kDecompressor, &runtime::kTarParser};
 }
 
 }  // namespace mk::node

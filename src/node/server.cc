@@ -45,6 +45,7 @@
 #include "mk/proxy/virtual_ip.h"
 #include "mk/quorum/replicated_store.h"
 #include "mk/quorum/witness.h"
+#include "mk/registry/registry.h"
 #include "mk/rt/group.h"
 #include "mk/rt/server_process.h"
 #include "mk/snapshots/keeper.h"
@@ -93,6 +94,7 @@ class ServerRole : public instance::Role {
   rt::Task<Result<void>> publish_ports();
   rt::Task<Result<void>> start_snapshots();
   rt::Task<Result<void>> start_backups();
+  rt::Task<Result<void>> start_registry();
   rt::Task<Result<void>> share_settings();
   rt::Task<Result<void>> start_leader_work();
   rt::Task<Result<void>> start_node();
@@ -109,6 +111,7 @@ class ServerRole : public instance::Role {
   Result<void> apply_manifests(client::Client& admin);
   rt::Task<Result<api::Json>> operate_on_nodes(apiserver::OperationCall call);
   rt::Task<Result<api::Json>> operate_on_health(apiserver::OperationCall call, DiskProbe probe);
+  rt::Task<Result<api::Json>> describe_site();
   std::vector<std::uint64_t> server_ids() const;
   rt::Task<> keep_certificates();
   Result<void> use_certificates();
@@ -138,6 +141,7 @@ class ServerRole : public instance::Role {
   std::unique_ptr<Encryption> encryption_;
   std::unique_ptr<snapshots::SnapshotKeeper> snapshots_;
   std::unique_ptr<backup::Service> backups_;
+  std::unique_ptr<registry::Service> registry_;
   std::unique_ptr<ServerAlerts> alerts_;
   std::unique_ptr<ServerFlags> flags_;
   TokenKeeper tokens_{process_, files_, options_.data_dir};
@@ -284,6 +288,10 @@ apiserver::ServerOptions ServerRole::server_options() {
   out.operations["alerts"] = [this](apiserver::OperationCall call) {
     return alerts_->operate(std::move(call));
   };
+  out.operations["images"] = [this](apiserver::OperationCall call) {
+    return registry::operate(registry_.get(), std::move(call));
+  };
+  out.operations["site"] = [this](const apiserver::OperationCall& /*call*/) { return describe_site(); };
   if (console_) out.console = console_->handler();
   return out;
 }
@@ -339,6 +347,12 @@ rt::Task<Result<api::Json>> ServerRole::operate_on_health(apiserver::OperationCa
   auto findings = co_await settings_.findings();
   if (deleted_nodes_) std::ranges::copy(deleted_nodes_->findings(), std::back_inserter(findings));
   co_return co_await report_health(process_, options_, std::move(findings), std::move(call), probe);
+}
+
+// GET /mk/v1/site: its name, and where other machines reach the API.
+rt::Task<Result<api::Json>> ServerRole::describe_site() {
+  co_return api::Json(
+      api::JsonObject{{"name", site_name_of(options_)}, {"url", join_url_of(options_, own_, api_->port())}});
 }
 
 // Certificates end while mk runs, and clocks are corrected.
@@ -420,6 +434,7 @@ rt::Task<Result<void>> ServerRole::start() {
       {"host ports", [this] { return publish_ports(); }, [this] { return stop_if_created(rootless_); }},
       {"snapshots", [this] { return start_snapshots(); }, [this] { return snapshots_->stop(); }},
       {"backups", [this] { return start_backups(); }, [this] { return backups_->stop(); }},
+      {"registry", [this] { return start_registry(); }, [this] { return registry_->stop(); }},
       {"shared settings", [this] { return share_settings(); }, [this] { return stop_sharing(); }},
       {"controllers", [this] { return start_leader_work(); },
        [this] { return stop_if_created(leader_work_); }},
@@ -516,10 +531,20 @@ rt::Task<Result<void>> ServerRole::start_backups() {
   return backups_->start();
 }
 
+rt::Task<Result<void>> ServerRole::start_registry() {
+  registry_ = registry::make_service({process_.loop, *process_.clock, process_.pool, *admin_,
+                                      options_.paths().pushed_images(),
+                                      [this] { return other_api_addresses(*group_); },
+                                      [this] { return admin_connection(options_, files_); }});
+  registry_->start();
+  co_return ok();
+}
+
 rt::Task<Result<void>> ServerRole::share_settings() {
   co_await account_keys_.start(*api_, *admin_, files_.encryption_key());
   co_await tokens_.start(*admin_);
   co_await settings_.store(*admin_);
+  co_await publish_mdns_setting(*admin_, options_, is_new_cluster_ && options_.join.empty());
   flags_ = std::make_unique<ServerFlags>(process_, options_, files_, *group_);
   flags_->start(*admin_);
   co_return ok();

@@ -4,6 +4,7 @@
 #include "mk/base/strings.h"
 #include "mk/instance/host.h"
 #include "mk/instance/server_files.h"
+#include "mk/snapshots/snapshots.h"
 
 namespace mk::node {
 namespace {
@@ -38,10 +39,35 @@ rt::Task<> follow_addresses(rt::Clock& clock, const instance::Options& options,
   }
 }
 
+std::string site_name_of(const instance::Options& options) {
+  constexpr std::size_t kDefaultNameMax = 64;
+  return options.site_name.empty() ? snapshots::node_name_of(options).substr(0, kDefaultNameMax)
+                                   : options.site_name;
+}
+
+net::ClientOptions admin_connection(const instance::Options& options, const instance::ServerFiles& files) {
+  net::ClientOptions out;
+  out.base_url = instance::local_api_url(options, options.https_listen_port);
+  out.ca_pem = files.ca.trusted();
+  out.client_certificate = files.admin;
+  return out;
+}
+
+std::vector<std::string> other_api_addresses(const apiserver::Servers& servers) {
+  std::vector<std::string> out;
+  for (const apiserver::ServerInfo& each : servers.list())
+    if (!each.self && !each.witness) out.insert(each.reachable ? out.begin() : out.end(), each.api_address);
+  return out;
+}
+
+std::string join_url_of(const instance::Options& options, const instance::OwnAddresses& own, int api_port) {
+  return "https://" +
+         endpoint_text(options.virtual_ip.empty() ? own.advertised : options.virtual_ip, api_port);
+}
+
 void write_join_url(const instance::Options& options, const instance::OwnAddresses& own, int api_port) {
-  const std::string& address = options.virtual_ip.empty() ? own.advertised : options.virtual_ip;
-  const auto kept = instance::keep_file(options.paths().join_url(),
-                                        "https://" + endpoint_text(address, api_port) + "\n", 0600);
+  const auto kept =
+      instance::keep_file(options.paths().join_url(), join_url_of(options, own, api_port) + "\n", 0600);
   if (!kept.ok()) kLog.warn("cannot save the URL for the join command", "error", kept.error().message());
 }
 

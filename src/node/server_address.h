@@ -2,7 +2,10 @@
 
 #include <functional>
 
+#include "mk/apiserver/servers.h"
 #include "mk/instance/own_addresses.h"
+#include "mk/instance/server_files.h"
+#include "mk/net/client.h"
 #include "mk/rt/clock.h"
 
 namespace mk::node {
@@ -15,5 +18,12 @@ rt::Task<> follow_addresses(rt::Clock& clock, const instance::Options& options,
 
 // Saves the URL that `mk token create --print-join-command` prints.
 void write_join_url(const instance::Options& options, const instance::OwnAddresses& own, int api_port);
+std::string join_url_of(const instance::Options& options, const instance::OwnAddresses& own, int api_port);
+
+std::string site_name_of(const instance::Options& options);
+// To this server's own API, as an administrator.
+net::ClientOptions admin_connection(const instance::Options& options, const instance::ServerFiles& files);
+// "10.0.0.2:6443" of each other server that is no witness, the reachable ones first.
+std::vector<std::string> other_api_addresses(const apiserver::Servers& servers);
 
 }  // namespace mk::node

@@ -3,18 +3,15 @@
 #include "component_manager.h"
 #include "mk/instance/health_notes.h"
 #include "mk/instance/host.h"
-#include "mk/instance/network_settings.h"
-#include "mk/snapshots/snapshots.h"
+#include "server_address.h"
 
 namespace mk::node {
 
 alerts::Settings alert_settings(const instance::Options& options) {
-  constexpr std::size_t kDefaultNameMax = 64;
   alerts::Settings out;
   out.receivers = options.alert_receivers;
   out.heartbeat_url = options.alert_heartbeat_url;
-  out.site = options.site_name;
-  if (out.site.empty()) out.site = snapshots::node_name_of(options).substr(0, kDefaultNameMax);
+  out.site = site_name_of(options);
   out.sends_container_output = options.alert_container_output;
   out.state_file = options.paths().server() + "/alerts.json";
   if (const std::string notes = instance::own_health_notes(); !notes.empty())
@@ -66,11 +63,7 @@ bool ServerAlerts::works() const {
 }
 
 net::ClientOptions ServerAlerts::connection() const {
-  net::ClientOptions out;
-  out.base_url = instance::local_api_url(options_, options_.https_listen_port);
-  out.ca_pem = files_.ca.trusted();
-  out.client_certificate = files_.admin;
-  return out;
+  return admin_connection(options_, files_);
 }
 
 }  // namespace mk::node

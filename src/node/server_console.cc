@@ -2,6 +2,7 @@
 
 #include "mk/base/argument.h"
 #include "mk/instance/network_settings.h"
+#include "server_address.h"
 
 namespace mk::node {
 namespace {
@@ -28,7 +29,8 @@ Result<std::unique_ptr<ServerConsole>> ServerConsole::make(instance::Process& pr
   own.base_url = instance::local_api_url(options, options.https_listen_port);
   own.ca_pem = files.ca.trusted();
   MK_ASSIGN(out->api_, net::make_http_client(process.loop, *process.clock, std::move(own)));
-  out->pages_ = std::make_unique<console::Pages>(*out->api_, *process.clock, sign_in_of(options));
+  out->pages_ = std::make_unique<console::Pages>(*out->api_, *process.clock, sign_in_of(options),
+                                                 console::Site{site_name_of(options)});
   return out;
 }
 

@@ -86,6 +86,9 @@ std::unique_ptr<Worker> ServerNode::make_worker() {
   worker.node_ips = own_.node;
   worker.kubelet_identity = kubelet_identity().value();
   worker.client_certificate = node_certificate(pki::Usage::kClient).value();
+  worker.server_urls = [url = instance::local_api_url(options_, options_.https_listen_port)] {
+    return std::vector{url};
+  };
   worker.state = node_state_.get();
   worker.always_pulls_images = admission_.always_pulls_images();
   worker.gateway_start = safe_mode_.start_of(kGatewayPart);

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "cluster_network.h"
+#include "mk/api/local_names.h"
 #include "mk/api/nodes.h"
 #include "mk/api/resource.h"
 #include "mk/api/views/corev1.h"
@@ -143,6 +144,20 @@ rt::Task<std::vector<Finding>> ServerSettings::findings() {
     out.push_back(
         {machine, "SettingChanged", text, restart("after you gave that setting its first value again")});
   co_return out;
+}
+
+rt::Task<> publish_mdns_setting(client::Client& admin, const instance::Options& options,
+                                bool is_new_cluster) {
+  const bool is_off = options.mdns == "off" || (options.mdns == "auto" && options.cis());
+  if (options.is_throwaway || (options.mdns == "auto" && !is_off && !is_new_cluster)) co_return;
+  api::Json patch;
+  api::set(patch, "metadata.annotations",
+           api::JsonObject{{api::kMulticastDnsAnnotation, is_off ? api::Json() : api::Json("true")}});
+  const auto patched =
+      co_await admin.patch(api::resources::kServices, api::Key("default", "kubernetes"), "",
+                           client::PatchType::kMerge, std::move(patch), client::WriteOptions());
+  if (!patched.ok())
+    kSettingsLog.warn("cannot tell the nodes the setting --mdns", "error", patched.error().message());
 }
 
 }  // namespace mk::node

@@ -39,4 +39,8 @@ class ServerSettings {
   std::string restart_reason_;
 };
 
+// Records in the API whether the nodes with `--mdns auto` announce names. A new cluster has them on, and an
+// existing one keeps its state unless this server's settings decide.
+rt::Task<> publish_mdns_setting(client::Client& admin, const instance::Options& options, bool is_new_cluster);
+
 }  // namespace mk::node

@@ -1,5 +1,6 @@
 #include "serving_names.h"
 
+#include <algorithm>
 #include <set>
 
 #include "mk/instance/host_names.h"
@@ -16,6 +17,10 @@ std::vector<std::string> serving_names(const instance::Options& options, const s
                                     node_name};
   for (const auto& san : options.tls_san)
     if (!instance::is_address(san) && instance::is_host_name(san)) names.push_back(san);
+  // Avahi announces the host's name.
+  if (const std::string local = node_name + ".local";
+      node_name.find('.') == std::string::npos && std::ranges::count(names, local) == 0)
+    names.push_back(local);
   return names;
 }
 

@@ -114,6 +114,22 @@ dns::DnsOptions dns_options(const WorkerOptions& worker, bool has_plugins) {
   return dns;
 }
 
+// A copy of a cluster must not take the names of the original.
+dns::LocalNameOptions local_name_options(const WorkerOptions& worker) {
+  using Mode = dns::LocalNameOptions::Mode;
+  const instance::Options& options = worker.options;
+  dns::LocalNameOptions out;
+  out.mode = options.mdns == "on"                     ? Mode::kOn
+             : options.mdns == "off" || options.cis() ? Mode::kOff
+                                                      : Mode::kAuto;
+  out.announces = !options.is_copy && !options.rootless;
+  out.cluster_cidr = worker.cluster.cluster_cidr;
+  for (const std::string& each : worker.node_ips)
+    if (const auto address = IpAddress::parse(each)) out.node_addresses.push_back(*address);
+  out.virtual_ip = IpAddress::parse(options.virtual_ip);
+  return out;
+}
+
 gateway::GatewayOptions gateway_options(const WorkerOptions& worker) {
   gateway::GatewayOptions out;
   out.node_name = worker.node_name;
@@ -201,6 +217,7 @@ kubelet::KubeletOptions kubelet_options(const WorkerOptions& worker) {
   out.uses_external_ips = ClusterNetwork::of(options).uses_external_ips;
   out.has_foreign_proxy = has_foreign_proxy(worker);
   out.share_images = options.embedded_registry;
+  out.server_urls = worker.server_urls;
   out.always_pulls_images = worker.always_pulls_images;
   out.on_server = !worker.alone;
   out.client_certificate = worker.client_certificate;
@@ -379,7 +396,10 @@ rt::Task<Result<void>> Worker::start_parts() {
   MK_CO_ASSIGN(runtime_, runtime::make_node_runtime(loop_, clock_, pool_, runtime));
   runtime_.containers =
       runtime::make_measured_runtime(std::move(runtime_.containers), clock_, kubelet_metrics_);
-  dns_ = dns::make_dns(loop_, clock_, random_, clients_.dns, dns_options(options_, runtime.network_plugins));
+  dns::DnsOptions dns = dns_options(options_, runtime.network_plugins);
+  dns.local_names = local_name_options(options_);
+  dns.local_names.serves_web = [this] { return gateway_->serves_web(); };
+  dns_ = dns::make_dns(loop_, clock_, random_, clients_.dns, std::move(dns));
   proxy_ = proxy::make_proxy(loop_, clock_, random_, pool_, clients_.proxy, proxy_options());
   kubelet::KubeletOptions kubelet = kubelet_options(options_);
   kubelet_address_ = kubelet::listen_address_of(kubelet.arguments).value_or(kubelet.bind_address);

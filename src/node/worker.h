@@ -32,8 +32,9 @@ struct WorkerOptions {
   std::vector<std::string>
       node_ips;  // one of each of the cluster's families, as far as this machine has them
   net::TlsIdentity kubelet_identity;
-  pki::KeyPair client_certificate;   // this node's, for kubelets of others
-  bool alone = false;                // the process is nothing but this node
+  pki::KeyPair client_certificate;                        // this node's, for kubelets of others
+  std::function<std::vector<std::string>()> server_urls;  // of the API, the one in use first
+  bool alone = false;                                     // the process is nothing but this node
   bool always_pulls_images = false;  // the servers have enabled the admission plugin AlwaysPullImages
   const offline::NodeState* state = nullptr;  // required; it outlives the worker
   rt::MonoTime gateway_start;                 // safe mode keeps the gateway's last routes until then

@@ -28,6 +28,7 @@ class Service {
   // Must precede the controllers and the node, because it holds the pods of a restored site.
   virtual rt::Task<Result<void>> start() = 0;
   virtual rt::Task<> stop() = 0;
+  // GET /mk/v1/backup lists the destinations with their newest backups.
   // POST /mk/v1/backup/VERB queues a job and returns its id. GET /mk/v1/backup/ID returns its state,
   // and DELETE also withdraws it unless it has begun.
   virtual rt::Task<Result<api::Json>> operate(apiserver::OperationCall call) = 0;

@@ -109,7 +109,8 @@ inline constexpr FindingReasonRow kFindingReasons[] = {
     {"ImageListNotPulled", Severity::kWarning,
      "an image of a list in [`agent/images`](../images.md) is not pulled"},
     {"PushedImageMissing", Severity::kWarning,
-     "a server lacks a [pushed image](../images.md#pushing-an-image), and cannot copy it from another server"},
+     "a server lacks a [pushed image](../images.md#pushing-an-image), and cannot copy it from another "
+     "server"},
     // The network
     {"PodUnreachable", Severity::kWarning,
      "a node's [network check](network.md#the-network-check) does not reach a pod"},
@@ -221,9 +222,6 @@ inline constexpr FindingReasonRow kFindingReasons[] = {
      "another program or a LoadBalancer Service has a port of the gateway"},
     {"LocalNameConflict", Severity::kWarning,
      "another device on the local network has a [`.local` name](../local-names.md#conflicts) of the cluster"},
-    {"LocalNameNotAnnounced", Severity::kWarning,
-     "a [`.local` name](../local-names.md) is not announced, because multicast DNS is off or the name is not "
-     "valid"},
     {"BackendFailed", Severity::kWarning, "the gateway cannot reach the backend of a route"},
     {"AuthServerFailed", Severity::kWarning, "the gateway cannot ask the authentication server of a route"},
     {"ErrorPageFailed", Severity::kWarning, "the gateway cannot get the error page of a route"},

@@ -57,6 +57,7 @@ inline constexpr Capability kMoveComparesContent(Release::kMk4);
 inline constexpr Capability kVolumeTrash(Release::kMk4);
 // It restores the readable files of a damaged backup, and samples for a check.
 inline constexpr Capability kPartialRestores(Release::kMk4);
+inline constexpr Capability kPushedImages(Release::kMk4);
 
 }  // namespace capability
 }  // namespace mk

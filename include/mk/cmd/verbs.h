@@ -11,6 +11,7 @@ int agent(std::vector<std::string> arguments);
 int run_program(std::vector<std::string> arguments);
 int kubectl(std::vector<std::string> arguments);
 int console(std::vector<std::string> arguments);
+int kubeconfigs(std::vector<std::string> arguments);
 int images(std::vector<std::string> arguments);
 int devices(std::vector<std::string> arguments);
 int token(std::vector<std::string> arguments);

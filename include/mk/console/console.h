@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "mk/doctor/target.h"
+#include "mk/base/advice_steps.h"
 #include "mk/net/client.h"
 #include "mk/net/server.h"
 #include "mk/rt/blocking.h"
@@ -21,12 +21,18 @@ struct SignIn {
   std::string issuer, client_id;  // "https://login.shop.example"; "": there is none
 };
 
+// The cluster's name, and how the commands in findings reach it.
+struct Site {
+  std::string name = {};
+  AdviceReader reader = {};
+};
+
 // What is below /console/: the pages, for everybody, and /console/findings, which is what `mk doctor` says.
 class Pages {
  public:
   // `api` is asked for the objects that findings are about.
-  Pages(net::HttpClient& api, rt::Clock& clock, SignIn sign_in = {}, doctor::Target target = {})
-      : api_(api), clock_(clock), sign_in_(std::move(sign_in)), target_(std::move(target)) {}
+  Pages(net::HttpClient& api, rt::Clock& clock, SignIn sign_in = {}, Site site = {})
+      : api_(api), clock_(clock), sign_in_(std::move(sign_in)), site_(std::move(site)) {}
 
   static bool handles(std::string_view path);
   // `authorization` is the header with the rights to look with; nullopt: `api` has them by itself.
@@ -45,7 +51,7 @@ class Pages {
   net::HttpClient& api_;
   rt::Clock& clock_;
   const SignIn sign_in_;
-  const doctor::Target target_;
+  const Site site_;
   const std::shared_ptr<Queue> queue_ = std::make_shared<Queue>();
   rt::BlockingPool pool_{1};
 };
@@ -59,6 +65,6 @@ class Door {
   virtual rt::Task<> stop() = 0;
 };
 Result<std::unique_ptr<Door>> open_door(rt::Loop& loop, rt::Clock& clock, net::HttpClient& api, int port,
-                                        std::string secret, doctor::Target target = {});
+                                        std::string secret, Site site = {});
 
 }  // namespace mk::console

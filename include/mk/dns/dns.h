@@ -1,6 +1,8 @@
 #pragma once
 
+#include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -12,6 +14,18 @@
 #include "mk/rt/sandbox.h"
 
 namespace mk::dns {
+
+// How this node announces the cluster's .local names.
+struct LocalNameOptions {
+  enum class Mode { kOff, kAuto, kOn };  // kAuto follows mk/api/local_names.h' kMulticastDnsAnnotation
+
+  Mode mode = Mode::kOff;
+  bool announces = true;  // false: only pods resolve the names
+  std::vector<IpRange> cluster_cidr;
+  std::vector<IpAddress> node_addresses;
+  std::optional<IpAddress> virtual_ip;
+  std::function<bool()> serves_web = [] { return false; };  // whether a gateway or a relay listens here
+};
 
 struct DnsOptions {
   // Where the DNS Service's rules lead to on this node; single addresses, not 0.0.0.0: UDP answers must leave
@@ -26,6 +40,7 @@ struct DnsOptions {
   std::string resolv_conf = "/etc/resolv.conf";
   // These names in the gateway's namespace lead to its Service, unless a Service of that name exists.
   std::vector<std::string> gateway_aliases;
+  LocalNameOptions local_names;
 };
 
 // Cluster DNS, answered on every node from a local cache (the Kubernetes DNS specification 1.1); other names
@@ -45,5 +60,10 @@ std::unique_ptr<Dns> make_dns(rt::Loop& loop, rt::Clock& clock, rt::Random& rand
 
 // The process that a Dns starts to parse and answer packets (`mk dns`).
 extern const rt::SandboxedProgram kQueryServer;
+// The same for multicast DNS (`mk mdns`).
+extern const rt::SandboxedProgram kMulticastResponder;
+
+// Asks the local links for the addresses of a name such as "pi.local". It blocks for up to three seconds.
+std::vector<IpAddress> look_up_on_links(const std::string& host);
 
 }  // namespace mk::dns

@@ -33,6 +33,7 @@ class Gateway {
   virtual ~Gateway() = default;
   virtual void start() = 0;
   virtual rt::Task<> stop() = 0;
+  virtual bool serves_web() const = 0;               // at port 80 or 443 of this node
   virtual void see(const api::GatewayView& view) {}  // only a relay needs it
 };
 

@@ -40,6 +40,7 @@ class DataDirectory {
   std::string static_files() const { return root_ + "/server/static"; }
   std::string snapshots() const { return root_ + "/server/snapshots"; }
   std::string backup() const { return root_ + "/server/backup"; }
+  std::string pushed_images() const { return root_ + "/server/images"; }
   std::string pending_upload() const { return root_ + "/server/pending-upload"; }
   std::string audit_log() const { return root_ + "/server/logs/audit.log"; }
   std::string unapplied_protections() const { return root_ + "/server/unapplied-protections"; }

@@ -3,6 +3,8 @@
 #include <string>
 #include <vector>
 
+#include "mk/net/server.h"
+#include "mk/rt/blocking.h"
 #include "mk/runtime/images.h"
 
 namespace mk::kubelet {
@@ -17,5 +19,9 @@ enum class ImageRemoval { kRemoved, kInUse };
 // use while it is mounted, since containers outlive mk.
 rt::Task<Result<ImageRemoval>> remove_unused_image(runtime::ImageStore& store, rt::Clock& clock,
                                                    std::string run_dir, std::string id);
+
+// Answers a GET or a HEAD as a registry does. After an error nothing has been sent.
+rt::Task<Result<void>> send_packed_file(rt::BlockingPool& pool, std::shared_ptr<net::Exchange> exchange,
+                                        runtime::PackedFile found);
 
 }  // namespace mk::kubelet

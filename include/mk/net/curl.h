@@ -59,6 +59,7 @@ struct CurlRequest {
   std::optional<CurlSink> sink;  // without it the body is kept in the answer
   std::size_t body_max = 4 << 20;
   bool pulls_image = false;  // the CONTAINERD_ forms of the proxy variables take precedence
+  bool is_direct = false;    // no proxy variable applies
   std::string trust_hint;    // what to do about a certificate that is not trusted
 };
 

@@ -15,9 +15,9 @@ using ProgressReport = std::function<void(const std::string& text)>;
 rt::Task<Result<std::vector<ImageInfo>>> import_with_progress(ImageStore& store, rt::Clock& clock,
                                                               std::string path, std::string name,
                                                               rt::Duration interval, ProgressReport report);
-// The same for ImageStore::pull.
+// The same for `pull`, which is the store's pull of `name`.
 rt::Task<Result<ImageInfo>> pull_with_progress(ImageStore& store, rt::Clock& clock, std::string name,
-                                               std::vector<RegistryAuth> credentials, rt::Duration interval,
+                                               rt::Task<Result<ImageInfo>> pull, rt::Duration interval,
                                                ProgressReport report);
 
 // Names the image and both platforms, if this machine can run the image only with an emulator.

@@ -301,7 +301,8 @@ struct ImageInfo {
   // From the image's config.
   std::vector<std::string> entrypoint, command, env;
   std::string working_dir, user, stop_signal;
-  std::string platform;  // "linux/arm/v7"; empty if it is unknown
+  std::string platform;    // "linux/arm/v7"; empty if it is unknown
+  bool is_pushed = false;  // The servers have given it to this node, so no registry may have it.
 };
 
 struct RegistryAuth {
@@ -319,11 +320,12 @@ struct PullProgress {
 // Which data of failed and cancelled pulls a sweep deletes.
 enum class UnfinishedPulls { kExpired, kAll };
 
-// Another node, as a registry of the images that it has.
+// Another node as a registry of the images that it has, or an API server as that of the pushed images.
 struct ImagePeer {
   std::string address;  // "10.0.0.2:10250"
   net::CurlTls tls;
   bool resolves_tags = false;  // is trusted to say what a tag means when the registry cannot be reached
+  bool is_api_server = false;
 };
 
 // A manifest or a blob in the form in which it came to this node.
@@ -361,6 +363,11 @@ class ImageStore {
   // kNotFound (no such image or tag), kForbidden, kServiceUnavailable, kInvalid (digest does not match). A
   // pull stops when its last caller is cancelled.
   virtual rt::Task<Result<ImageInfo>> pull(std::string reference, std::vector<RegistryAuth> credentials) = 0;
+  // The same for "NAME@DIGEST" of a pushed image, which comes from the servers or from other nodes.
+  virtual rt::Task<Result<ImageInfo>> pull_pushed(std::string /*reference*/,
+                                                  std::vector<ImagePeer> /*servers*/) {
+    co_return Error(Reason::kMethodNotAllowed, "this image store pulls no pushed images");
+  }
   // How far that pull, or the import of that path, is; nullopt: none is under way, or its size is unknown.
   virtual std::optional<PullProgress> progress(const std::string& reference) const = 0;
   // An OCI or docker-archive tarball (plain, gzip, zstd). `name` replaces the names inside.

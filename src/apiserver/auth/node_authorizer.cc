@@ -49,6 +49,8 @@ const std::vector<PolicyRule>& common_rules() {
       {{"get", "list", "watch"}, {"certificates.k8s.io"}, {"clustertrustbundles"}, {}, {}},
       {{"get", "list", "watch"}, {"storage.k8s.io"}, {"csidrivers"}, {}, {}},
       {{"get", "list", "watch"}, {"node.k8s.io"}, {"runtimeclasses"}, {}, {}},
+      {{"list"}, {"images.mk.io"}, {"pushedimages"}, {}, {}},
+      {{"get"}, {}, {}, {}, {"/mk/v1/images/v2/*"}},
   };
   return kRules;
 }

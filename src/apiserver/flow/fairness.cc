@@ -157,7 +157,7 @@ int Fairness::seats_of(const RequestInfo& info, const PriorityLevel& level) cons
 }
 
 bool Fairness::is_long_running(const RequestInfo& info) {
-  if (!info.resource_request) return false;
+  if (!info.resource_request) return info.verb == "get" && info.path.starts_with("/mk/v1/images/v2/");
   constexpr std::string_view kSubresources[] = {"attach", "exec", "log", "portforward", "proxy"};
   return info.verb == "watch" || std::find(std::begin(kSubresources), std::end(kSubresources),
                                            info.subresource) != std::end(kSubresources);

@@ -72,7 +72,10 @@ rt::Task<Result<Json>> ServerPaths::answer(Call& call) {
   OperationCall asked;
   asked.method = call.info.method;
   if (path.size() > name.size()) asked.rest = path.substr(name.size() + 1);
-  if (!request.body.empty()) {
+  asked.user = call.user.name;
+  asked.groups = call.user.groups;
+  asked.exchange = call.exchange;
+  if (!request.body.empty() && request.headers.get("Content-Type") != "application/octet-stream") {
     MK_CO_ASSIGN(asked.body, api::parse_json(request.body, 8));
   }
   co_return co_await found->second(std::move(asked));
@@ -110,7 +113,9 @@ rt::Task<Result<Json>> ServerPaths::answer_for_servers(Call& call) {
 
 rt::Task<> ServerPaths::handle(Call& call) {
   auto answered = co_await answer(call);
-  if (answered.ok()) {
+  if (answered.ok() && answered->is_null()) {
+    call.status = 200;
+  } else if (answered.ok()) {
     co_await answer_json(call, 200, *answered);
   } else {
     co_await answer_error(call, std::move(answered).error());

@@ -148,6 +148,8 @@ void isolate_tenants(const RouteOwners& owners, Translation& translation) {
     tenants.insert(route->tenant);
   }
   table.tenants = translation.owners.by_host();
+  for (const auto& [host, order] : table.tenants)
+    if (host.ends_with(".local")) table.first_claims[host] = translation.owners.first_object(host);
   for (const auto& [alias, host] : table.aliases)
     if (const auto of_host = table.tenants.find(host); of_host != table.tenants.end())
       for (const auto& [tenant, place] : of_host->second)

@@ -108,6 +108,13 @@ struct Reading {
   std::vector<Error> problems = {};
 };
 
+bool is_compose_file(const api::Json& document) {
+  return std::ranges::any_of(api::object(document, "services"), [](const auto& service) {
+    return api::member(service.value(), "image") != nullptr ||
+           api::member(service.value(), "build") != nullptr;
+  });
+}
+
 void add_text(const std::string& text, const std::string& source, Reading& out) {
   auto documents = parse_manifests(text);
   if (!documents)
@@ -116,6 +123,10 @@ void add_text(const std::string& text, const std::string& source, Reading& out) 
     if (document.is_null()) continue;
     if (document.is_object() && !api::str(document, "kind").empty()) {
       add_object(std::move(document), source, out.documents);
+    } else if (is_compose_file(document)) {
+      out.problems.push_back(usage_error(
+          "\"{0}\" is a Docker Compose file, not a Kubernetes manifest; `kompose convert -f {0}` converts it",
+          source));
     } else if (out.flags.are_manifests) {
       out.problems.push_back(
           usage_error("error validating \"{}\": error validating data: kind not set", source));

@@ -12,12 +12,14 @@
 #include "mk/runtime/images.h"
 #include "mk/runtime/reference.h"
 #include "view/pod_view.h"
+#include "view/static_pod.h"
 
 namespace mk::kubelet {
 
 namespace {
 
 constexpr auto kTellProgress = std::chrono::seconds(30);
+constexpr auto kServerPatience = std::chrono::seconds(10);
 
 }  // namespace
 
@@ -123,14 +125,23 @@ rt::Task<ImageAnswer> ImagePuller::ensure_image(api::Object pod, std::string ima
     context_.events.pod(pod, "Warning", "InspectFailed", message, container);
     co_return ImageWait{{"InvalidImageName", message}, now + std::chrono::minutes(5)};
   }
+  const bool is_always = policy == corev1::PullPolicy::kAlways;
+  std::optional<ImageInfo> last = find_last_run(pod, container, image), present;
+  const bool was_pushed = last && last->is_pushed;
+  if (was_pushed) last->names = {parse_reference(image)->str()};
   // The registry is probably as unreachable as the servers, whatever the pull policy asks for.
-  if (is_saved_pod(pod))
-    if (auto last = find_last_run(pod, container, image))
-      co_return policy == corev1::PullPolicy::kAlways
-          ? use_last_run(pod, container, image, std::move(*last), "no server can be reached")
-          : std::move(*last);
-  std::optional<ImageInfo> present;
-  if (policy != corev1::PullPolicy::kAlways) present = co_await find_accessible(pod, image);
+  if (last && is_saved_pod(pod) && is_always)
+    co_return use_last_run(pod, container, image, std::move(*last), "no server can be reached");
+  if (last && (is_saved_pod(pod) || was_pushed) && !is_always) co_return std::move(*last);
+  if (!is_always) present = co_await find_accessible(pod, image);
+  if (!last || !present) {
+    const auto pushed = co_await find_pushed(image);
+    if (pushed.ok() && *pushed)
+      co_return co_await pull(std::move(pod), std::move(container), image, **pushed);
+    // A registry may have a stranger's image under a pushed name. The API itself may need a static pod.
+    if (!pushed.ok() && (was_pushed || (!last && !present && !is_static(corev1::Pod(pod)))))
+      co_return give_up(pod, container, image, pushed.error());
+  }
   if (present) {
     context_.events.pod(
         pod, "Normal", "Pulled",
@@ -145,19 +156,59 @@ rt::Task<ImageAnswer> ImagePuller::ensure_image(api::Object pod, std::string ima
     context_.events.pod(pod, "Warning", "ErrImageNeverPull", message, container);
     co_return ImageWait{{"ErrImageNeverPull", message}, now + std::chrono::seconds(30)};
   }
-  co_return co_await pull(std::move(pod), std::move(container), image);
+  co_return co_await pull(std::move(pod), std::move(container), image, "");
 }
 
-rt::Task<ImageAnswer> ImagePuller::pull(api::Object pod, std::string container, std::string image) {
+// The kind exists only after the first push, and a server of an earlier release forbids the request.
+rt::Task<Result<std::optional<std::string>>> ImagePuller::find_pushed(std::string image) {
+  if (!context_.options.server_urls) co_return std::optional<std::string>();
+  client::ListOptions options;
+  options.limit = 2 * kPushedImagesMax;  // A node does not save a list that has a limit.
+  const auto answer = co_await rt::with_timeout(context_.clock, kServerPatience,
+                                                context_.client.list(kPushedImages, "", options));
+  const auto listed = answer.value_or(Error(Reason::kTimeout, "they have not answered"));
+  if (listed.ok() || listed.error().is(Reason::kNotFound) || listed.error().is(Reason::kForbidden)) {
+    pushed_.emplace();
+    for (const api::Object& each : listed.value_or(client::ObjectList()).items)
+      if (auto read = read_pushed_image(each); read.ok()) pushed_->push_back(std::move(*read));
+  }
+  if (pushed_) co_return resolve_pushed(*pushed_, *parse_reference(image));
+  co_return Error(Reason::kServiceUnavailable,
+                  "cannot ask the servers whether it is a pushed image: " + listed.error().message());
+}
+
+std::vector<ImagePeer> ImagePuller::servers() const {
+  constexpr std::string_view kScheme = "https://";
+  std::vector<ImagePeer> out;
+  for (const std::string& url : context_.options.server_urls()) {
+    ImagePeer& server = out.emplace_back();
+    server.address = url.substr(kScheme.size(), url.find('/', kScheme.size()) - kScheme.size());
+    server.tls.ca_pem = context_.options.identity.client_ca_pem;
+    server.tls.cert_pem = context_.options.client_certificate.certificate_pem;
+    server.tls.key_pem = context_.options.client_certificate.key_pem;
+    server.is_api_server = true;
+  }
+  return out;
+}
+
+rt::Task<ImageAnswer> ImagePuller::pull(api::Object pod, std::string container, std::string image,
+                                        std::string pushed) {
   const auto began = context_.clock.mono();
-  context_.events.pod(pod, "Normal", "Pulling", fmt::format("Pulling image \"{}\"", image), container);
-  auto auths = co_await credentials(pod, image);
+  context_.events.pod(
+      pod, "Normal", "Pulling",
+      fmt::format("Pulling image \"{}\"{}", image, pushed.empty() ? "" : " from the cluster's servers"),
+      container);
+  ImageStore& images = *context_.runtime.images;
+  std::vector<RegistryAuth> auths;
+  if (pushed.empty()) auths = co_await credentials(pod, image);
+  auto transfer =
+      pushed.empty() ? images.pull(image, std::move(auths)) : images.pull_pushed(pushed, servers());
   const ProgressReport report = [&](const std::string& text) {
     context_.events.pod(pod, "Normal", "Pulling", fmt::format("Pulling image \"{}\": {}", image, text),
                         container);
   };
-  auto pulled = co_await pull_with_progress(*context_.runtime.images, context_.clock, image, std::move(auths),
-                                            kTellProgress, report);
+  auto pulled = co_await pull_with_progress(images, context_.clock, pushed.empty() ? image : pushed,
+                                            std::move(transfer), kTellProgress, report);
   if (pulled.ok()) {
     backoff_.forget(image);
     const auto ms =
@@ -166,18 +217,25 @@ rt::Task<ImageAnswer> ImagePuller::pull(api::Object pod, std::string container, 
                         fmt::format("Successfully pulled image \"{}\" in {}ms. Image size: {} bytes.", image,
                                     ms, pulled->size),
                         container);
+    // The node stores a pushed image without a tag, so that only the servers decide what the tag means.
+    if (!pushed.empty()) pulled->names = {parse_reference(image)->str()};
     co_return std::move(*pulled);
   }
-  if (pulled.error().is(Reason::kServiceUnavailable) && !context_.options.always_pulls_images)
+  co_return give_up(pod, container, image, pulled.error());
+}
+
+ImageAnswer ImagePuller::give_up(const api::Object& pod, const std::string& container,
+                                 const std::string& image, const Error& error) {
+  if (error.is(Reason::kServiceUnavailable) && !context_.options.always_pulls_images)
     if (auto last = find_last_run(pod, container, image))
-      co_return use_last_run(pod, container, image, std::move(*last),
-                             "the registry cannot be reached: " + pulled.error().message());
+      return use_last_run(pod, container, image, std::move(*last),
+                          "the registry cannot be reached: " + error.message());
   const auto now = context_.clock.now();
   backoff_.next(image, now);
-  const auto message = fmt::format("Failed to pull image \"{}\": {}", image, pulled.error().message());
+  const auto message = fmt::format("Failed to pull image \"{}\": {}", image, error.message());
   context_.events.pod(pod, "Warning", "Failed", message, container);
   context_.events.pod(pod, "Warning", "Failed", "Error: ErrImagePull", container);
-  co_return ImageWait{{"ErrImagePull", message}, now + backoff_.delay(image)};
+  return ImageWait{{"ErrImagePull", message}, now + backoff_.delay(image)};
 }
 
 }  // namespace mk::kubelet

@@ -4,6 +4,7 @@
 #include <variant>
 
 #include "mk/api/object.h"
+#include "mk/runtime/pushed_images.h"
 #include "pods/backoff.h"
 #include "pods/pod_context.h"
 #include "status/pod_status.h"
@@ -36,11 +37,18 @@ class ImagePuller {
                                          const std::string& image) const;
   ImageInfo use_last_run(const api::Object& pod, const std::string& container, const std::string& image,
                          ImageInfo last, std::string_view why);
-  rt::Task<ImageAnswer> pull(api::Object pod, std::string container, std::string image);
+  // Returns "NAME@DIGEST", or nullopt if the image is not a pushed one. An error means that this is unknown.
+  rt::Task<Result<std::optional<std::string>>> find_pushed(std::string image);
+  std::vector<ImagePeer> servers() const;
+  // `pushed` is what find_pushed() has returned, or "".
+  rt::Task<ImageAnswer> pull(api::Object pod, std::string container, std::string image, std::string pushed);
+  ImageAnswer give_up(const api::Object& pod, const std::string& container, const std::string& image,
+                      const Error& error);
   rt::Task<std::vector<RegistryAuth>> credentials(api::Object pod, std::string image);
 
   PodContext& context_;
   Backoff backoff_;
+  std::optional<std::vector<PushedImage>> pushed_;  // what the servers have last told this pod
 };
 
 // The credentials of a kubernetes.io/dockerconfigjson or dockercfg Secret that fit an image's registry.

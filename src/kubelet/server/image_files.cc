@@ -6,6 +6,7 @@
 #include "mk/base/strings.h"
 #include "mk/base/sys.h"
 #include "mk/host/fs.h"
+#include "mk/kubelet/image_commands.h"
 #include "server/file_body.h"
 
 namespace mk::kubelet {
@@ -50,6 +51,11 @@ rt::Task<Result<void>> serve_image(rt::BlockingPool& pool, std::shared_ptr<net::
                                    const ImageStore& images, std::vector<std::string> parts) {
   const bool authorized = net::Query(exchange->request().query()).get("authorized") == "true";
   MK_CO_ASSIGN(const PackedFile found, find_file(images, parts, authorized));
+  co_return co_await send_packed_file(pool, std::move(exchange), found);
+}
+
+rt::Task<Result<void>> send_packed_file(rt::BlockingPool& pool, std::shared_ptr<net::Exchange> exchange,
+                                        PackedFile found) {
   auto open = [path = found.path] { return open_blob(path); };
   MK_CO_ASSIGN(const OpenedBlob file, co_await pool.run(std::move(open)));
   const std::int64_t begin = begin_of(exchange->request(), file.size);

@@ -54,6 +54,7 @@ class BlobStore {
   Result<void> prepare();  // makes the folders
   bool has(std::string_view digest) const;
   std::string path(std::string_view digest) const;
+  std::string partial_path(std::string_view digest) const;
   BlobWriter writer(const std::string& digest) const;
   Result<void> put(const std::string& digest, std::string_view content) const;
   Result<std::string> read(std::string_view digest) const;
@@ -66,8 +67,6 @@ class BlobStore {
   void sweep(const std::set<std::string>& keep, UnfinishedPulls discard) const;
 
  private:
-  std::string partial_path(std::string_view digest) const;
-
   std::string dir_;
 };
 

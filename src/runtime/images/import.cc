@@ -1,125 +1,16 @@
-#include <fcntl.h>
-#include <sys/stat.h>
-
 #include <algorithm>
 #include <map>
 
+#include "images/archive.h"
 #include "images/install.h"
 #include "images/packed.h"
-#include "images/tar_reader.h"
 #include "mk/api/json.h"
 #include "mk/base/files.h"
 #include "mk/base/log.h"
-#include "mk/base/strings.h"
-#include "mk/base/sys.h"
 #include "names/runtime.h"
 
 namespace mk::runtime {
 namespace {
-
-constexpr int kLinksMax = 8;
-constexpr int kArchiveEntriesMax = 100'000;  // their names stay in memory; an image has a few for each layer
-constexpr std::size_t kJsonMax = 8 << 20;
-
-// The files of a tarball, unpacked under numbers (names inside are never used as paths); or of a folder with
-// an OCI layout, where they lie.
-class Archive {
- public:
-  explicit Archive(std::string folder) : folder_(std::move(folder)) {}
-
-  Result<void> read(const std::string& tarball, PullCounter& counter) {
-    struct stat info {};
-    if (sys::stat(tarball, &info) == 0 && S_ISDIR(info.st_mode)) {
-      for (const char* folder : {"", "blobs/sha256/"})
-        for (const auto& name : names_in(tarball + "/" + folder))
-          files_[folder + name] = tarball + "/" + folder + name;
-      return ok();
-    }
-    TarReader tar;
-    DiskReserve reserve;
-    counter.total = info.st_size;
-    MK_TRY(tar.open(tarball, &counter.received));
-    for (int count = 0;; ++count) {
-      MK_ASSIGN(const auto entry, tar.next());
-      if (!entry) return ok();
-      if (count == kArchiveEntriesMax)
-        return Error(Reason::kInvalid, "the archive has more than " + std::to_string(count) + " entries");
-      const std::string name = normal(entry->path);
-      if (entry->hard_link) {
-        links_[name] = normal(*entry->hard_link);
-      } else if (entry->type == S_IFLNK) {
-        const auto slash = name.rfind('/');
-        links_[name] = normal((slash == std::string::npos ? "" : name.substr(0, slash + 1)) +
-                              entry->symlink.value_or(""));
-      } else if (entry->type == S_IFREG) {
-        const std::string path = folder_ + "/" + std::to_string(count);
-        const UniqueFd fd(sys::open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
-        if (!fd) return sys_error("create", path);
-        MK_TRY(reserve.admit(fd.get(), 0));
-        MK_TRY(tar.copy_to(fd.get(), reserve));
-        files_[name] = path;
-      }
-    }
-  }
-
-  std::int64_t total_size() const {
-    std::int64_t out = 0;
-    struct stat info {};
-    for (const auto& [name, path] : files_)
-      if (sys::stat(path, &info) == 0) out += info.st_size;
-    return out;
-  }
-
-  // Where the file lies, or nullptr.
-  const std::string* find(std::string name) const {
-    name = normal(name);
-    for (int i = 0; i < kLinksMax; ++i) {
-      const auto link = links_.find(name);
-      if (link == links_.end()) break;
-      name = link->second;
-    }
-    const auto file = files_.find(name);
-    return file == files_.end() ? nullptr : &file->second;
-  }
-
-  Result<std::string> content(const std::string& name) const {
-    const auto* path = find(name);
-    if (path == nullptr) return Error(Reason::kInvalid, "the archive lacks " + name);
-    auto text = read_foreign_file(*path, kJsonMax);
-    if (text.ok() || !text.error().is(Reason::kRequestEntityTooLarge)) return text;
-    return Error(Reason::kInvalid, name + " is too large");
-  }
-
- private:
-  static std::string normal(std::string_view path) {
-    std::vector<std::string> parts;
-    for (const auto part : split(path, '/')) {
-      if (part == ".." && !parts.empty()) parts.pop_back();
-      if (!part.empty() && part != "." && part != "..") parts.emplace_back(part);
-    }
-    return join(parts, "/");
-  }
-
-  std::string folder_;
-  std::map<std::string, std::string> files_, links_;
-};
-
-std::string blob_name(const std::string& digest) {
-  return "blobs/sha256/" + std::string(digest_hex(digest));
-}
-
-Result<std::string> verified(const Archive& archive, const std::string& digest) {
-  MK_ASSIGN(std::string content, archive.content(blob_name(digest)));
-  if (sha256_digest(content) != digest)
-    return Error(Reason::kInvalid, "blob " + digest + " of the archive is damaged");
-  return content;
-}
-
-Result<std::string> layer_path(const Archive& archive, const Descriptor& layer) {
-  const auto* path = archive.find(blob_name(layer.digest));
-  if (path == nullptr) return Error(Reason::kInvalid, "the archive lacks layer " + layer.digest);
-  return *path;
-}
 
 Result<void> keep_leased(ImageJob& job, const ArchivedImage& image) {
   std::vector<LeasedLayer> blobs;
@@ -152,22 +43,21 @@ struct LayoutImage {
 Result<std::optional<LayoutImage>> resolve_entry(const Archive& archive, const Descriptor& entry,
                                                  bool needs_layers) {
   LayoutImage out;
-  MK_ASSIGN(std::string text, verified(archive, entry.digest));
+  MK_ASSIGN(std::string text, archive.verified(entry.digest));
   for (int depth = 0; depth < kIndexDepthMax && is_index(text); ++depth) {
     MK_ASSIGN(auto entries, parse_index(text));
     // An export of some platforms keeps the whole index.
-    std::erase_if(entries,
-                  [&](const Descriptor& each) { return archive.find(blob_name(each.digest)) == nullptr; });
+    std::erase_if(entries, [&](const Descriptor& each) { return !archive.has_blob(each.digest); });
     MK_ASSIGN(const Descriptor chosen, choose_platform(entries, host_platform()));
     out.texts.push_back(std::move(text));
-    MK_ASSIGN(text, verified(archive, chosen.digest));
+    MK_ASSIGN(text, archive.verified(chosen.digest));
   }
   MK_ASSIGN(out.manifest, parse_manifest(text));
   if (is_artifact(out.manifest)) return std::optional<LayoutImage>();
   out.texts.push_back(std::move(text));
-  MK_ASSIGN(out.config, verified(archive, out.manifest.config.digest));
+  MK_ASSIGN(out.config, archive.verified(out.manifest.config.digest));
   for (const Descriptor& layer : out.manifest.layers)
-    if (needs_layers) MK_TRY(layer_path(archive, layer));
+    if (needs_layers) MK_TRY(archive.layer_path(layer));
   return std::optional(std::move(out));
 }
 
@@ -177,7 +67,7 @@ Result<StoredImage> install_oci(ImageJob& job, const Archive& archive, const Lay
   if (config.diff_ids.size() != manifest.layers.size())
     return Error(Reason::kInvalid, "the image's manifest and config disagree about the number of layers");
   // What a layer unpacks to is checked against the config, which makes a check of the packed form needless.
-  const FetchLayer fetch = [&](std::size_t i) { return layer_path(archive, manifest.layers[i]); };
+  const FetchLayer fetch = [&](std::size_t i) { return archive.layer_path(manifest.layers[i]); };
   MK_ASSIGN(StoredImage image, install_image(job, config, manifest.config.digest, fetch));
   image.manifest = sha256_digest(source.texts.back());
   if (job.parts->share) {
@@ -315,15 +205,13 @@ Result<void> add_layout_images(ImageJob& job, const Archive& archive, const std:
 Result<std::vector<StoredImage>> import_from(ImageJob& job, const std::string& folder,
                                              const std::string& tarball, const std::string& name) {
   MK_TRY(make_dirs(folder, 0700));
-  Archive archive(folder);
+  Archive archive(folder, Archive::Files::kNumbered);
   MK_TRY(archive.read(tarball, job.counter));
   job.counter.received = 0;
   job.counter.total = archive.total_size();
   job.counter.is_unpacking = true;
   const bool is_layout = archive.find("index.json") != nullptr,
              is_docker = archive.find("manifest.json") != nullptr;
-  if (!is_layout && !is_docker)
-    return Error(Reason::kInvalid, "neither an OCI layout (index.json) nor a docker archive (manifest.json)");
   // Docker and containerd write both forms, and only the layout has the registry's digests.
   std::vector<ImportedImage> images;
   if (is_layout) MK_TRY(add_layout_images(job, archive, name, images));

@@ -35,6 +35,7 @@ api::Json encode(const StoredImage& image) {
   out["size"] = info.size;
   out["pinned"] = info.pinned;
   if (image.is_replaced_import) out["replacedImport"] = true;
+  if (info.is_pushed) out["pushed"] = true;
   out["entrypoint"] = to_array(info.entrypoint);
   out["command"] = to_array(info.command);
   out["env"] = to_array(info.env);
@@ -61,6 +62,7 @@ Result<StoredImage> decode(std::string_view text) {
   info.size = api::num(json, "size");
   info.pinned = api::flag(json, "pinned");
   out.is_replaced_import = api::flag(json, "replacedImport");
+  info.is_pushed = api::flag(json, "pushed");
   info.entrypoint = api::strings(json, "entrypoint");
   info.command = api::strings(json, "command");
   info.env = api::strings(json, "env");
@@ -167,6 +169,7 @@ Result<void> ImageIndex::add(StoredImage image) {
     merge_into(image.info.names, known->info.names);
     merge_into(image.info.digests, known->info.digests);
     image.info.pinned = image.info.pinned || known->info.pinned;
+    image.info.is_pushed = image.info.is_pushed || known->info.is_pushed;
   }
   MK_TRY(save(image));
   images_.insert_or_assign(id, std::move(image));

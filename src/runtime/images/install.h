@@ -73,9 +73,10 @@ struct ImageJob {
       std::make_shared<std::atomic<bool>>(false);  // cancels the job
   const net::Curl transport;
   PullCounter counter;
-  bool verifies_layers = false;  // reads the stored layers of its images, and replaces the damaged ones
-  LayerChains relatives;         // stored images whose blocks the new layers may share
-  ImageLease lease;              // opened by pull_image() and import_images()
+  bool verifies_layers = false;    // reads the stored layers of its images, and replaces the damaged ones
+  LayerChains relatives;           // stored images whose blocks the new layers may share
+  std::vector<ImagePeer> servers;  // set if the image is a pushed one, so that no registry is asked
+  ImageLease lease;                // opened by pull_image() and import_images()
 };
 
 // Unpacks what is missing of an image whose config is here. `fetch` provides the tar of one layer (its path)

@@ -12,9 +12,8 @@ rt::Task<> import_into(ImageStore& store, std::string path, std::string name,
   out.emplace(co_await store.import(std::move(path), std::move(name)));
 }
 
-rt::Task<> pull_into(ImageStore& store, std::string name, std::vector<RegistryAuth> credentials,
-                     std::optional<Result<ImageInfo>>& out) {
-  out.emplace(co_await store.pull(std::move(name), std::move(credentials)));
+rt::Task<> pull_into(rt::Task<Result<ImageInfo>> pull, std::optional<Result<ImageInfo>>& out) {
+  out.emplace(co_await std::move(pull));
 }
 
 rt::Task<> report_pull(const ImageStore& store, rt::Clock& clock, std::string name, rt::Duration interval,
@@ -51,10 +50,10 @@ rt::Task<ImportedImages> import_with_progress(ImageStore& store, rt::Clock& cloc
 }
 
 rt::Task<Result<ImageInfo>> pull_with_progress(ImageStore& store, rt::Clock& clock, std::string name,
-                                               std::vector<RegistryAuth> credentials, rt::Duration interval,
+                                               rt::Task<Result<ImageInfo>> pull, rt::Duration interval,
                                                ProgressReport report) {
   std::optional<Result<ImageInfo>> out;
-  co_await rt::race(pull_into(store, name, std::move(credentials), out),
+  co_await rt::race(pull_into(std::move(pull), out),
                     report_pull(store, clock, name, interval, std::move(report)));
   co_return std::move(*out);
 }

@@ -119,12 +119,7 @@ std::optional<StoredImage> pull_from_peers(ImageJob& job, const Reference& refer
   if (answer.ok() && wanted.digest.empty()) wanted.digest = answer->digest;
   for (const ImagePeer& peer : peers) {
     if (wanted.digest.empty() && !peer.resolves_tags) continue;
-    Endpoint endpoint;
-    endpoint.base = "https://" + peer.address + "/v2";
-    endpoint.host = peer.address;
-    endpoint.repository = reference.name();
-    endpoint.tls = peer.tls;
-    endpoint.is_peer = true;
+    Endpoint endpoint = endpoint_of(peer, reference.name());
     if (answer.ok()) endpoint.query = "authorized=true";
     auto image = pull_from(job, endpoint, wanted, {});
     if (image.ok()) {
@@ -136,6 +131,22 @@ std::optional<StoredImage> pull_from_peers(ImageJob& job, const Reference& refer
                "error", image.error().message());
   }
   return std::nullopt;
+}
+
+// The first error is that of a server, and tells most.
+Result<StoredImage> pull_pushed_image(ImageJob& job, const Reference& reference,
+                                      std::vector<ImagePeer> peers) {
+  peers.insert(peers.begin(), job.servers.begin(), job.servers.end());
+  std::optional<Error> failure;
+  for (const ImagePeer& peer : peers) {
+    auto image = pull_from(job, endpoint_of(peer, reference.name()), reference, {});
+    if (image.ok()) {
+      image->info.is_pushed = true;
+      return image;
+    }
+    if (!failure) failure = std::move(image).error();
+  }
+  return std::move(*failure).wrap("cannot get the pushed image from the servers");
 }
 
 }  // namespace
@@ -221,6 +232,7 @@ Result<StoredImage> pull_image(ImageJob& job, const Reference& reference,
     };
     return std::ranges::any_of(image.info.digests, is_in_repository);
   });
+  if (!job.servers.empty()) return pull_pushed_image(job, reference, peers);
   if (!peers.empty()) {
     if (auto image = pull_from_peers(job, reference, credentials, peers)) return std::move(*image);
   }

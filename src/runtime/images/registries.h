@@ -21,6 +21,7 @@ struct Endpoint {
   std::string repository;  // after the mirror's rewrite
   bool mirror = false;
   bool is_peer = false;            // another node, which the proxy for images is not meant for
+  bool is_direct = false;          // an API server, which mk reaches without a proxy
   bool is_scheme_guessed = false;  // a loopback address without a scheme: HTTP is tried first, then HTTPS
   bool is_confidential = false;    // the connection uses TLS or stays on this machine
   std::string query;               // of every request, without "?"; not for mirrors

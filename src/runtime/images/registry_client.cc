@@ -5,6 +5,7 @@
 
 #include "mk/api/json.h"
 #include "mk/base/strings.h"
+#include "mk/runtime/pushed_images.h"
 #include "names/runtime.h"
 
 namespace mk::runtime {
@@ -31,6 +32,17 @@ std::string registry_text(const std::string& body) {
 }
 
 }  // namespace
+
+Endpoint endpoint_of(const ImagePeer& peer, std::string repository) {
+  Endpoint out;
+  out.base = "https://" + peer.address + (peer.is_api_server ? kPushPath : "") + "/v2";
+  out.host = peer.address;
+  out.repository = std::move(repository);
+  out.tls = peer.tls;
+  out.is_peer = true;
+  out.is_direct = peer.is_api_server;
+  return out;
+}
 
 std::map<std::string, std::string> parse_challenge(std::string_view rest) {
   std::vector<std::map<std::string, std::string>> all;
@@ -84,6 +96,7 @@ net::CurlRequest RegistryClient::request_to(std::string url) const {
   request.url = std::move(url);
   request.tls = endpoint_.tls;
   request.pulls_image = !endpoint_.is_peer;
+  request.is_direct = endpoint_.is_direct;
   request.trust_hint = "set tls.ca_file or tls.insecure_skip_verify for this host in registries.yaml";
   return request;
 }

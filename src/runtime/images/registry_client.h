@@ -69,6 +69,8 @@ class RegistryClient {
   std::string authorization_;  // the header's value, once the registry asked for it
 };
 
+Endpoint endpoint_of(const ImagePeer& peer, std::string repository);
+
 // "Bearer realm=\"...\",service=\"...\"" as scheme (lower case) under "" and its parameters. Of several
 // challenges the one that asks for a token, else the first.
 std::map<std::string, std::string> parse_challenge(std::string_view header);

@@ -145,7 +145,7 @@ rt::Task<> LocalImages::discard(UnfinishedPulls which) {
 
 rt::Task<std::optional<StoredImage>> LocalImages::confirm(std::shared_ptr<ImageJob> job, Reference reference,
                                                           std::vector<RegistryAuth> credentials) {
-  if (lookup(reference.str()) == nullptr) co_return std::nullopt;
+  if (!job->servers.empty() || lookup(reference.str()) == nullptr) co_return std::nullopt;
   auto ask = [job, reference, credentials] { return ask_registry(*job, reference, credentials); };
   const auto answer = co_await checks_.run(std::move(ask));
   const auto* stored = lookup(reference.str());
@@ -205,9 +205,22 @@ rt::Task<> LocalImages::run_pull(std::string key, std::shared_ptr<Pull> pull, Re
 }
 
 rt::Task<Result<ImageInfo>> LocalImages::pull(std::string reference, std::vector<RegistryAuth> credentials) {
+  return join_pull(std::move(reference), std::move(credentials), {});
+}
+
+rt::Task<Result<ImageInfo>> LocalImages::pull_pushed(std::string reference, std::vector<ImagePeer> servers) {
+  MK_ASSERT(!servers.empty());
+  if (const StoredImage* stored = lookup(reference); stored != nullptr && stored->info.is_pushed)
+    co_return stored->info;
+  co_return co_await join_pull(std::move(reference), {}, std::move(servers));
+}
+
+rt::Task<Result<ImageInfo>> LocalImages::join_pull(std::string reference,
+                                                   std::vector<RegistryAuth> credentials,
+                                                   std::vector<ImagePeer> servers) {
   MK_CO_ASSIGN(const Reference parsed, parse_reference(reference));
   // Only who shows the same credentials may share a pull.
-  std::string key = parsed.str();
+  std::string key = parsed.str() + (servers.empty() ? "" : "\npushed");
   for (const auto& auth : credentials)
     key += "\n" + auth.username + "\n" + auth.password + "\n" + auth.identity_token + "\n" + auth.source;
   auto& entry = pulls_[key];
@@ -215,6 +228,7 @@ rt::Task<Result<ImageInfo>> LocalImages::pull(std::string reference, std::vector
   if (is_new) {
     entry = std::make_shared<Pull>();
     entry->job = std::make_shared<ImageJob>(parts_);
+    entry->job->servers = std::move(servers);
   }
   // The destructor also runs when this task is cancelled.
   struct Caller {

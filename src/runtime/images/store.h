@@ -45,6 +45,7 @@ class LocalImages final : public ImageStore, public ImageLayers {
                                         const std::vector<RegistryAuth>& credentials) override;
   std::vector<ImageInfo> list() const override;
   rt::Task<Result<ImageInfo>> pull(std::string reference, std::vector<RegistryAuth> credentials) override;
+  rt::Task<Result<ImageInfo>> pull_pushed(std::string reference, std::vector<ImagePeer> servers) override;
   std::optional<PullProgress> progress(const std::string& reference) const override;
   rt::Task<Result<std::vector<ImageInfo>>> import(std::string path, std::string name) override;
   std::vector<std::string> imported_files() const override;  // store_backup.cc
@@ -70,6 +71,9 @@ class LocalImages final : public ImageStore, public ImageLayers {
   };
 
   const StoredImage* lookup(const std::string& reference) const;
+  // Starts a pull, or waits for an equal one.
+  rt::Task<Result<ImageInfo>> join_pull(std::string reference, std::vector<RegistryAuth> credentials,
+                                        std::vector<ImagePeer> servers);
   rt::Task<> run_pull(std::string key, std::shared_ptr<Pull> pull, Reference reference,
                       std::vector<RegistryAuth> credentials);
   // Returns the stored image if the registry confirms it for these credentials; nullopt: it must be pulled.

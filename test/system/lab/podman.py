@@ -14,12 +14,12 @@ class Podman:
         for path in ("/var/lib", "/dev/shm"):
             host.run("mount", "-t", "tmpfs", "podman", path)
         folder = os.path.join(host.folder, "podman")
-        self._words = [programs.need("podman"), "--root", folder, "--network-config-dir", folder + "/networks",
+        self.words = [programs.need("podman"), "--root", folder, "--network-config-dir", folder + "/networks",
                        "--storage-driver", "overlay", "--runtime", "runc", "--cgroup-manager", "cgroupfs",
                        "--events-backend", "none"]
 
     def __call__(self, *words, stdin="/dev/null", check=True):
-        return self.host.run("sh", "-c", f"exec {shlex.join([*self._words, *words])} < {shlex.quote(stdin)}", check=check)
+        return self.host.run("sh", "-c", f"exec {shlex.join([*self.words, *words])} < {shlex.quote(stdin)}", check=check)
 
     def run(self, *words, check=True):
         """`podman run` below the host's cgroup, and within the limits of this process, which it may be unable to raise."""

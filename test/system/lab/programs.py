@@ -18,12 +18,14 @@ INSTALL_SECONDS = 900
 
 # Program: package.
 DEBIAN = {
+    "avahi-daemon": "avahi-daemon",
     "containerd": "containerd",
     "ctr": "containerd",
     "etcd": "etcd-server",
     "etcdctl": "etcd-client",
     "pebble": "pebble",
     "prometheus-alertmanager": "prometheus-alertmanager",
+    "ssh": "openssh-client",
     "sshd": "openssh-server",
     "skopeo": "skopeo",
     "podman": "podman",

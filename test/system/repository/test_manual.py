@@ -59,7 +59,8 @@ class Manual(unittest.TestCase):
         host.run(fixture.lab.mk, "images", "import", self.images, "--data-dir", data, "--config", "/nonexistent")
 
     def test_tutorial(self):
-        nodes, deploy, publish, token, join, scale, claim, serve, save, restore, delete_agent, fetch = blocks("tutorial.md")
+        """images/test_from_laptop.py runs the commands of the laptop."""
+        nodes, deploy, publish, token, join, scale, _, _, _, claim, serve, save, restore, delete_agent, fetch = blocks("tutorial.md")
         debian_restic()
         disk = pathlib.Path(fixture.lab.folder, "tutorial-disk")
         disk.mkdir()

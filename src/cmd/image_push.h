@@ -1,0 +1,26 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "admin.h"
+#include "mk/runtime/pushed_images.h"
+
+// The parts of `mk images` that work through the API.
+namespace mk::cmd {
+
+struct PushResult {
+  runtime::PushedImage image;
+  std::int64_t sent_bytes = 0;
+};
+
+// Shows its progress, and prints the servers' warnings. `done` hears of each name at once.
+Result<void> push_images(const KubeconfigChoice& kubeconfig, const std::string& path, const std::string& name,
+                         const std::function<void(const PushResult&)>& done);
+
+Result<std::vector<runtime::PushedImage>> list_pushed_images(const KubeconfigChoice& kubeconfig,
+                                                             int patience_seconds);
+// kConflict: a pod names the image.
+Result<void> remove_pushed_image(const KubeconfigChoice& kubeconfig, const runtime::PushedImage& image);
+
+}  // namespace mk::cmd

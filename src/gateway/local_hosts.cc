@@ -1,0 +1,81 @@
+#include "local_hosts.h"
+
+#include <algorithm>
+
+#include "gateway_api/own_addresses.h"
+#include "mk/api/gateway_service.h"
+#include "mk/api/local_names.h"
+#include "table/traefik_rule.h"
+
+namespace mk::gateway {
+namespace {
+
+// A route of a Gateway with an address of its own is reached through that Gateway's Service.
+std::string service_of_route(const Table& table, const Route& route) {
+  for (const OwnAddress& own : table.own_addresses)
+    if (!route.ports.empty() && own.ports.contains(route.ports.front()))
+      return service_key_of(own.gateway).str();
+  return api::Key(api::kGatewayNamespace, api::kGatewayService).str();
+}
+
+std::map<std::string, std::string> services_of_local_hosts(const Table& table) {
+  std::map<std::string, std::string> out;
+  for (const auto* routes : {&table.routes, &table.ranked, &table.tunnels})
+    for (const Route& route : *routes)
+      for (const std::string& host : route.rule ? route.rule->hosts() : std::vector{route.host})
+        if (api::is_local_name(host) && !out.contains(host)) out[host] = service_of_route(table, route);
+  for (const auto& [alias, host] : table.aliases)
+    if (api::is_local_name(alias)) out.try_emplace(alias, service_of_route(table, Route()));
+  return out;
+}
+
+}  // namespace
+
+std::vector<HostClaim> local_claims_of(const api::Objects& services) {
+  std::vector<HostClaim> out;
+  std::map<std::string, std::size_t> counts;
+  for (const api::Object& service : services)
+    for (std::string& host : api::asked_local_names(service))
+      if (const std::string ns(service.ns()); api::is_local_name(host) &&
+                                              api::may_have_local_names(service) &&
+                                              counts[ns]++ < api::kLocalNamesOfNamespaceMax)
+        out.push_back({service, ns, std::move(host)});
+  return out;
+}
+
+std::string describe_local_hosts(const Table& table, const std::vector<HostClaim>& claims,
+                                 std::vector<Finding>& findings) {
+  std::map<std::string, std::string> services = services_of_local_hosts(table);
+  const auto first_of = [&table](const std::string& host) {
+    const auto found = table.first_claims.find(host);
+    return found == table.first_claims.end() ? api::Object() : found->second;
+  };
+  // The table has no owners while namespaces are not isolated. The nodes then decide between Services.
+  if (!table.first_claims.empty())
+    for (const HostClaim& claim : claims)
+      if (std::string& service = services[claim.host]; first_of(claim.host).uid() == claim.about.uid())
+        service = claim.about.key().str();
+  // The namespaces take turns, so that one cannot crowd out the others.
+  std::map<std::string, std::size_t> counts;
+  std::vector<std::pair<std::size_t, std::string>> turns;
+  for (const auto& [host, service] : services) {
+    const api::Object first = first_of(host);
+    turns.emplace_back(first ? counts[std::string(first.ns())]++ : 0, host);
+  }
+  std::ranges::sort(turns);
+  std::vector<std::string> entries;
+  std::set<std::string> told;
+  for (const auto& [turn, host] : turns) {
+    if (turn < api::kLocalNamesOfNamespaceMax && entries.size() < api::kLocalNamesMax)
+      entries.push_back(host + "=" + services[host]);
+    else if (const api::Object first = first_of(host); first && told.emplace(first.ns()).second)
+      findings.push_back(
+          {first, Finding::Kind::kIgnored,
+           "The name " + host +
+               " is not announced, because a namespace may have 32 local names and a cluster 256",
+           "LimitExceeded"});
+  }
+  return join(entries, ",");
+}
+
+}  // namespace mk::gateway

@@ -1,0 +1,129 @@
+#include "names.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <set>
+
+#include "mk/api/record.h"
+#include "mk/api/views/corev1.h"
+#include "mk/base/release.h"
+#include "mk/base/strings.h"
+
+namespace mk::registry {
+namespace {
+
+constexpr const char* kDefinition = R"(
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {name: pushedimages.images.mk.io}
+spec:
+  group: images.mk.io
+  names: {kind: PushedImage, listKind: PushedImageList, plural: pushedimages, singular: pushedimage}
+  scope: Cluster
+)";
+
+constexpr const char* kVersionOfKind = R"(
+name: v1
+served: true
+storage: true
+additionalPrinterColumns:
+- {name: Image, type: string, jsonPath: .spec.image}
+- {name: Pushed, type: date, jsonPath: .spec.time}
+- {name: User, type: string, jsonPath: .spec.user}
+schema:
+  openAPIV3Schema:
+    description: A name that `mk images push` has given to an image on the servers. Deleting it removes the name.
+    type: object
+    required: [spec]
+)";
+
+api::Object names_definition() {
+  api::Json out = api::parse_yaml(kDefinition).value(), version = api::parse_yaml(kVersionOfKind).value();
+  api::set(version, "schema.openAPIV3Schema.properties.spec", api::record::schema_of<runtime::PushedImage>());
+  api::set(out, "spec.versions", api::JsonArray(1, version));
+  return api::Object(std::move(out));
+}
+
+std::string some_of(const std::vector<std::string>& nodes) {
+  return nodes.size() == 1 ? "node " + nodes.front()
+                           : fmt::format("node {} and {} more", nodes.front(), nodes.size() - 1);
+}
+
+}  // namespace
+
+rt::Task<Result<void>> define_names(client::Client& admin, rt::Clock& clock) {
+  constexpr int kAttemptsMax = 200;
+  const api::Gvr definitions{"apiextensions.k8s.io", "v1", "customresourcedefinitions"};
+  for (int attempt = 0;; ++attempt) {
+    const auto listed = co_await admin.list(runtime::kPushedImages, "", client::ListOptions());
+    if (listed.ok()) co_return ok();
+    if (attempt == kAttemptsMax || !listed.error().is(Reason::kNotFound)) co_return listed.error();
+    if (attempt == 0) {
+      const auto created = co_await admin.create(definitions, "", names_definition(), client::WriteOptions());
+      if (!created.ok() && !created.error().is(Reason::kAlreadyExists)) co_return created.error();
+    }
+    co_await clock.sleep_for(std::chrono::milliseconds(50));
+  }
+}
+
+rt::Task<Result<std::vector<runtime::PushedImage>>> list_names(client::Client& admin) {
+  MK_CO_ASSIGN(const auto listed, co_await admin.list(runtime::kPushedImages, "", client::ListOptions()));
+  std::vector<runtime::PushedImage> out;
+  for (const api::Object& each : listed.items) {
+    auto image = runtime::read_pushed_image(each);
+    if (!image.ok()) co_return std::move(image).error().wrap(fmt::format("the PushedImage {}", each.name()));
+    out.push_back(std::move(*image));
+  }
+  co_return out;
+}
+
+rt::Task<Result<void>> write_name(client::Client& admin, runtime::PushedImage image) {
+  const std::string name = runtime::pushed_object_name(image.image);
+  MK_CO_ASSIGN(const auto listed, co_await admin.list(runtime::kPushedImages, "", client::ListOptions()));
+  if (listed.items.size() >= runtime::kPushedImagesMax &&
+      std::ranges::count(listed.items, name, &api::Object::name) == 0)
+    co_return Error(Reason::kInvalid,
+                    fmt::format("the cluster has {} pushed names, which is the limit; remove some with `mk "
+                                "images remove`",
+                                runtime::kPushedImagesMax));
+  client::WriteOptions options;
+  options.force = true;
+  api::Json object = api::JsonObject{{"apiVersion", "images.mk.io/v1"},
+                                     {"kind", "PushedImage"},
+                                     {"metadata", api::JsonObject{{"name", name}}},
+                                     {"spec", api::record::encode(image)}};
+  MK_CO_TRY(co_await admin.patch(runtime::kPushedImages, api::Key("", name), "", client::PatchType::kApply,
+                                 std::move(object), options));
+  co_return ok();
+}
+
+Result<std::vector<std::string>> check_nodes(const std::vector<api::Object>& nodes,
+                                             const std::vector<std::string>& platforms) {
+  std::vector<std::string> unable, earlier, out;
+  std::set<std::string> needed;
+  for (const api::Object& node : nodes) {
+    const auto info = api::corev1::Node(node).status().node_info();
+    const std::string architecture(info.architecture());
+    if (!capability::kPushedImages.is_in(release_of(info.kubelet_version())))
+      earlier.emplace_back(node.name());
+    if (architecture.empty() || runtime::runs_on(platforms, architecture)) continue;
+    unable.emplace_back(node.name());
+    needed.insert(runtime::platform_of_architecture(architecture));
+  }
+  if (!unable.empty() && unable.size() == nodes.size())
+    return Error(
+        Reason::kInvalid,
+        fmt::format("the image is built for {}, which no node can run; build it with `--platform {}`",
+                    join(platforms, " and "), *needed.begin()));
+  if (!unable.empty())
+    out.push_back(fmt::format("{} cannot run the image, which lacks the platform {}", some_of(unable),
+                              join({needed.begin(), needed.end()}, " and ")));
+  if (!earlier.empty())
+    out.push_back(
+        fmt::format("{} must be upgraded, because an earlier release of mk asks a registry for the name",
+                    some_of(earlier)));
+  return out;
+}
+
+}  // namespace mk::registry

@@ -1,0 +1,20 @@
+#pragma once
+
+#include "mk/client/client.h"
+#include "mk/rt/clock.h"
+#include "mk/runtime/pushed_images.h"
+
+// The PushedImages. The references must outlive the tasks.
+namespace mk::registry {
+
+// Creates the CustomResourceDefinition if it is missing, and returns when the kind is served.
+rt::Task<Result<void>> define_names(client::Client& admin, rt::Clock& clock);
+// kNotFound: the kind is not served. kInvalid: an object is malformed.
+rt::Task<Result<std::vector<runtime::PushedImage>>> list_names(client::Client& admin);
+rt::Task<Result<void>> write_name(client::Client& admin, runtime::PushedImage image);
+
+// Fails if no node can run an image of these platforms. Otherwise it returns what the user should know.
+Result<std::vector<std::string>> check_nodes(const std::vector<api::Object>& nodes,
+                                             const std::vector<std::string>& platforms);
+
+}  // namespace mk::registry

@@ -1,0 +1,238 @@
+#include "mk/runtime/pushed_blobs.h"
+
+#include <fcntl.h>
+#include <fmt/core.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+
+#include <algorithm>
+#include <set>
+
+#include "images/packed.h"
+#include "images/registry_client.h"
+#include "mk/base/files.h"
+#include "mk/base/log.h"
+#include "mk/base/sys.h"
+#include "names/runtime.h"
+
+namespace mk::runtime {
+namespace {
+
+constexpr std::size_t kOpenUploadsMax = 16;
+constexpr std::int64_t kPushedBlobMax = std::int64_t{256} << 30;
+
+// -1: the file does not exist.
+std::int64_t size_of_file(const std::string& path) {
+  struct stat info {};
+  return sys::stat(path, &info) == 0 ? info.st_size : -1;
+}
+
+Result<void> check_pushed_blob(const PushedBlob& blob) {
+  if (valid_digest(blob.digest) && blob.size >= 0 && blob.size <= kPushedBlobMax) return ok();
+  return Error(Reason::kInvalid, "a blob needs a sha256 digest, and a size of at most 256 GiB");
+}
+
+Error lacks_blob(const std::string& digest) {
+  return Error(Reason::kNotFound, "this server lacks the blob " + digest);
+}
+
+}  // namespace
+
+PushedBlobs::PushedBlobs(std::string directory) : directory_(std::move(directory)) {}
+
+PushedBlobs::~PushedBlobs() = default;
+
+std::string PushedBlobs::path(const std::string& digest) const {
+  return BlobStore(directory_).path(digest);
+}
+
+// The kubelet evicts pods when less than 5 % are free, and a node needs room to unpack the image.
+Result<void> PushedBlobs::check_room(std::int64_t bytes) const {
+  constexpr std::int64_t kMarginMax = std::int64_t{2} << 30;
+  struct statvfs disk {};
+  if (sys::statvfs(directory_, &disk) != 0) return sys_error("examine", directory_);
+  const auto twentieth = static_cast<std::int64_t>(std::uint64_t{disk.f_blocks} * disk.f_frsize / 20);
+  const std::int64_t kept = twentieth + std::min(twentieth, kMarginMax);
+  const std::int64_t room = static_cast<std::int64_t>(std::uint64_t{disk.f_bavail} * disk.f_frsize) - kept;
+  if (disk.f_blocks == 0 || bytes <= room) return ok();
+  return Error(
+      Reason::kRequestEntityTooLarge,
+      fmt::format("the image needs {:.1f} MB more, but the server has room for {:.1f} MB, because it "
+                  "keeps {:.1f} MB of its disk free",
+                  static_cast<double>(bytes) / 1e6,
+                  static_cast<double>(std::max<std::int64_t>(room, 0)) / 1e6,
+                  static_cast<double>(kept) / 1e6));
+}
+
+Result<std::vector<std::int64_t>> PushedBlobs::reserve(const std::vector<PushedBlob>& blobs,
+                                                       rt::MonoTime now) {
+  BlobStore store(directory_);
+  MK_TRY(make_dirs(directory_, 0700));
+  MK_TRY(store.prepare());
+  std::vector<std::int64_t> out;
+  std::int64_t missing = 0;
+  for (const PushedBlob& blob : blobs) {
+    MK_TRY(check_pushed_blob(blob));
+    claimed_at_[blob.digest] = now;
+    verify(blob.digest, now - std::chrono::hours(1), now);  // so that a push repairs a damaged blob
+    if (store.has(blob.digest)) {
+      out.push_back(blob.size);
+      continue;
+    }
+    // Only the last byte completes a blob, so a partial file of the whole size is sent again.
+    const std::int64_t partial = size_of_file(store.partial_path(blob.digest));
+    out.push_back(partial > 0 && partial < blob.size ? partial : 0);
+    missing += blob.size - out.back();
+  }
+  if (missing > 0) MK_TRY(check_room(missing));
+  return out;
+}
+
+Result<void> PushedBlobs::append(const PushedBlob& blob, std::int64_t offset, std::string_view bytes) {
+  MK_TRY(check_pushed_blob(blob));
+  const BlobStore store(directory_);
+  if (store.has(blob.digest)) return ok();
+  if (offset < 0 || offset > blob.size - std::ssize(bytes))
+    return Error(Reason::kInvalid, "the piece lies outside its blob");
+  MK_TRY(check_room(std::ssize(bytes)));
+  // A writer returns to the map only after a success, so that its hash always matches its file.
+  std::unique_ptr<BlobWriter> writer = std::move(writers_[blob.digest]);
+  writers_.erase(blob.digest);
+  const bool was_interrupted = !writer && offset > 0;
+  if (!writer) {
+    if (offset == 0) sys::unlink(store.partial_path(blob.digest));
+    writer = std::make_unique<BlobWriter>(store.writer(blob.digest));
+    MK_TRY(writer->open());
+  }
+  if (was_interrupted) resumed_.insert(blob.digest);
+  if (offset == 0) {
+    MK_TRY(writer->restart());
+    resumed_.erase(blob.digest);
+  }
+  const bool fits = writer->size() == offset;
+  if (fits) MK_TRY(writer->write(bytes));
+  if (!fits || writer->size() < blob.size) {
+    if (writers_.size() >= kOpenUploadsMax) writers_.erase(writers_.begin());
+    writers_[blob.digest] = std::move(writer);
+    return fits ? ok() : Error(Reason::kConflict, "the server has another part of the blob");
+  }
+  const auto committed = writer->commit();
+  const bool was_resumed = resumed_.erase(blob.digest) > 0;
+  if (const auto claim = claimed_at_.find(blob.digest); committed.ok() && claim != claimed_at_.end())
+    verified_at_[blob.digest] = claim->second;
+  if (committed.ok() || !committed.error().is(Reason::kInvalid)) return committed;
+  // A power cut may have damaged the partial file.
+  if (was_resumed) return Error(Reason::kConflict, "the earlier part of the blob was damaged");
+  return Error(Reason::kInvalid, "the blob " + blob.digest + " of the archive is damaged");
+}
+
+Result<void> PushedBlobs::fetch(const PushedBlob& blob, const std::vector<ImagePeer>& servers,
+                                std::shared_ptr<std::atomic<bool>> stop, rt::MonoTime now) {
+  MK_TRY(check_pushed_blob(blob));
+  claimed_at_[blob.digest] = now;
+  const BlobStore store(directory_);
+  if (store.has(blob.digest)) return ok();
+  MK_TRY(reserve({blob}, now));
+  writers_.erase(blob.digest);
+  const net::Curl transport({}, std::move(stop));
+  Descriptor wanted;
+  wanted.digest = blob.digest;
+  wanted.size = blob.size;
+  Result<void> fetched = lacks_blob(blob.digest);
+  for (const ImagePeer& server : servers) {
+    PullCounter counter;
+    fetched = RegistryClient(transport, endpoint_of(server, "pushed"), std::nullopt, "")
+                  .blob(wanted, store, counter);
+    if (fetched.ok()) break;
+  }
+  return fetched;
+}
+
+Result<std::vector<PushedBlob>> PushedBlobs::parts_of(const std::vector<std::string>& manifests) const {
+  MK_TRY(check_manifest_digests(manifests));
+  const BlobStore store(directory_);
+  std::map<std::string, std::int64_t> sizes;
+  for (const std::string& digest : manifests) {
+    const auto text = store.read(digest);
+    if (!text.ok() && !text.error().is(Reason::kNotFound)) return text.error();
+    if (!text.ok() || sha256_digest(*text) != digest) return lacks_blob(digest);
+    sizes[digest] = std::ssize(*text);
+    if (is_index(*text)) continue;
+    MK_ASSIGN(const Manifest manifest, parse_manifest(*text));
+    sizes[manifest.config.digest] = manifest.config.size;
+    for (const Descriptor& layer : manifest.layers) sizes[layer.digest] = layer.size;
+  }
+  std::vector<PushedBlob> out;
+  out.reserve(sizes.size());
+  for (const auto& [digest, size] : sizes) out.push_back({digest, size});
+  return out;
+}
+
+Result<PushedImage> PushedBlobs::examine(const std::vector<std::string>& manifests, rt::MonoTime now) {
+  MK_ASSIGN(const auto parts, parts_of(manifests));
+  const BlobStore store(directory_);
+  PushedImage out{.manifests = manifests};
+  for (const PushedBlob& part : parts) {
+    claimed_at_[part.digest] = now;
+    const std::int64_t size = size_of_file(path(part.digest));
+    if (size < 0) return lacks_blob(part.digest);
+    if (part.size > 0 && size != part.size)
+      return Error(Reason::kInvalid, "the blob " + part.digest + " does not have the size in its manifest");
+    out.bytes += size;
+  }
+  for (const std::string& digest : manifests) {
+    MK_ASSIGN(const std::string text, store.read(digest));
+    if (is_index(text)) continue;
+    MK_ASSIGN(const Manifest manifest, parse_manifest(text));
+    MK_ASSIGN(const std::string config_text, store.read(manifest.config.digest));
+    MK_ASSIGN(const ImageConfig config, parse_config(config_text));
+    out.platforms.push_back(config.platform.architecture.empty() ? "" : platform_text(config.platform));
+  }
+  if (out.platforms.empty()) return Error(Reason::kInvalid, "the index has no image");
+  const UniqueFd names(sys::open(directory_ + "/blobs/sha256", O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (!names || ::fsync(names.get()) != 0) return sys_error("sync", directory_);
+  return out;
+}
+
+void PushedBlobs::verify(const std::string& digest, rt::MonoTime since, rt::MonoTime now) {
+  const auto known = verified_at_.find(digest);
+  if (known != verified_at_.end() && known->second >= since) return;
+  const auto read = read_layer(path(digest));
+  if (!read.ok()) return;
+  if (read->digest == digest) {
+    verified_at_[digest] = now;
+    return;
+  }
+  Log("node").warn("a blob of a pushed image is damaged, and is deleted", "digest", digest);
+  verified_at_.erase(digest);
+  BlobStore(directory_).remove(digest);
+}
+
+void PushedBlobs::sweep(const std::vector<PushedImage>& images, bool needs_room, rt::MonoTime now) {
+  std::set<std::string> used;
+  for (const PushedImage& image : images) {
+    const auto parts = parts_of(image.manifests);
+    if (!parts.ok()) return;
+    for (const PushedBlob& part : *parts) used.insert(part.digest);
+  }
+  std::erase_if(claimed_at_, [now](const auto& each) { return each.second + kClaim < now; });
+  needs_room = needs_room || !check_room(0).ok();
+  std::map<std::string, rt::MonoTime> unused;
+  for (const std::string& directory : {directory_ + "/blobs/sha256/", directory_ + "/partial/"})
+    for (const std::string& name : names_in(directory)) {
+      const std::string digest = "sha256:" + name;
+      if (!valid_digest(digest) || used.contains(digest) || claimed_at_.contains(digest)) continue;
+      const rt::MonoTime since = unused_since_.try_emplace(digest, now).first->second;
+      if (!needs_room && now - since < kUnusedLifetime) {
+        unused[digest] = since;
+        continue;
+      }
+      writers_.erase(digest);
+      resumed_.erase(digest);
+      verified_at_.erase(digest);
+      sys::unlink(directory + name);
+    }
+  unused_since_ = std::move(unused);
+}
+
+}  // namespace mk::runtime

@@ -1,0 +1,104 @@
+"""`mk kubeconfig`, and which cluster a command uses on a machine without a node."""
+
+import json
+import pathlib
+import shlex
+import unittest
+
+from lab import fixture, programs
+from lab.cluster import PORT, Cluster
+from lab.laptop import Laptop
+from lab.manual import page_blocks, shell
+from lab.wait import eventually
+
+
+class Kubeconfigs(unittest.TestCase):
+    def setUp(self) -> None:
+        self.cluster = self.server("Bäckerei Süd")
+        self.laptop = Laptop(fixture.lab)
+        self.addCleanup(self.laptop.host.end)
+
+    def server(self, site: str) -> Cluster:
+        cluster = Cluster(fixture.lab, "remote", agent=False, flags=["--site-name", site, "--tls-san", "shop.example"])
+        self.addCleanup(cluster.host.end)
+        return cluster.start()
+
+    def issue(self, name: str, flags: str = "") -> str:
+        (self.laptop.home / name).write_text(shell(self.cluster, f"mk kubeconfig --name {name} {flags}").stdout)
+        return name
+
+    def may(self, kubeconfig: str, words: str) -> bool:
+        return self.laptop.shell(f"mk kubectl --kubeconfig {kubeconfig} {words}", check=False).returncode == 0
+
+    def test_the_guide_adds_a_second_site_and_commands_say_which_they_use(self) -> None:
+        connect, merge, revoke = page_blocks("remote-access.md")
+        laptop, other = self.laptop, self.server("north")
+        laptop.reach(self.cluster)
+        laptop.shell(connect)
+        self.assertEqual(laptop.kubeconfig.stat().st_mode & 0o777, 0o600)
+        self.assertIn(f"https://{self.cluster.host.at(PORT)}", laptop.kubeconfig.read_text())
+        self.assertEqual(laptop.shell("mk members list").stderr, "")
+        laptop.reach(other)
+        laptop.shell(merge)
+        listed = laptop.shell("mk members list")
+        self.assertIn(other.host.address, listed.stdout)
+        self.assertIn(f"using the cluster at https://{other.host.at(PORT)}", listed.stderr)
+        chosen = laptop.shell("mk members list --context 'Bäckerei Süd'")
+        self.assertEqual((self.cluster.host.address in chosen.stdout, chosen.stderr), (True, ""))
+        self.assertIn("no problem found", laptop.shell("mk doctor --context north", check=False).stdout)
+        self.assertIn("works only on this machine", laptop.shell("mk snapshot list", check=False).stderr)
+        self.assertRegex(laptop.shell(revoke).stdout, r"anna +cluster-admin +\(all\) +\d{4}-.*\nrevoked anna")
+        self.assertIn("Unauthorized", laptop.shell("kubectl get namespaces", check=False).stderr)
+        laptop.shell("kubectl get namespaces --context 'Bäckerei Süd'")
+
+    def test_the_real_kubectl_accepts_it(self) -> None:
+        words = [programs.need("kubectl"), "--kubeconfig", self.issue("anna"), "auth", "whoami"]
+        self.assertIn("system:serviceaccount:kube-system:mk-kubeconfig-anna", self.laptop.shell(shlex.join(words)).stdout)
+
+    def test_a_credential_has_only_its_role_and_cannot_issue_others(self) -> None:
+        space = self.cluster.namespace()
+        editor, viewer = self.issue("editor", f"--role edit --namespace {space}"), self.issue("viewer", "--role view")
+        eventually(lambda: self.may(editor, "create configmap a"), 20, "the aggregated role")
+        self.assertEqual([self.may(editor, "get secrets -n kube-system"), self.may(viewer, "get pods -A"),
+                          self.may(viewer, "get secrets -n kube-system"), self.may(viewer, "get --raw /mk/v1/site")],
+                         [False, True, False, False])
+        for words in ("--name more", "list", "revoke viewer"):
+            self.assertEqual(self.laptop.shell(f"mk kubeconfig {words} --kubeconfig {editor}", check=False).returncode, 1, words)
+        self.assertEqual([each["name"] for each in json.loads(shell(self.cluster, "mk kubeconfig list -o json").stdout)["items"]],
+                         ["editor", "viewer"])
+
+    def test_mistakes_are_refused_and_leave_no_credential(self) -> None:
+        self.issue("anna")
+        for flags, said in (("--name anna", "the credential anna exists"), ("--role admim", "there is no ClusterRole admim"),
+                            ("--namespace absent --role edit", "absent"), ("--ttl 1m", "at least 10m"),
+                            ("--address other.example", "does not cover other.example; start the servers with --tls-san"),
+                            ("revoke bert", "there is no credential bert")):
+            done = shell(self.cluster, "mk kubeconfig " + flags, check=False)
+            self.assertEqual((done.returncode != 0, done.stdout), (True, ""), flags)
+            self.assertIn(said, done.stderr)
+        self.assertEqual(len(shell(self.cluster, "mk kubeconfig list").stdout.splitlines()), 2)
+        self.assertIn(f"https://shop.example:{PORT}", shell(self.cluster, "mk kubeconfig --address shop.example").stdout)
+        shell(self.cluster, "umask 022; mk kubeconfig > redirected")
+        self.assertEqual(pathlib.Path(self.cluster.host.folder, "redirected").stat().st_mode & 0o777, 0o600)
+
+    def test_a_revoked_credential_stays_revoked_after_a_restore_and_under_its_name(self) -> None:
+        old, kept = self.issue("anna"), self.issue("bert")
+        snapshot = json.loads(shell(self.cluster, "mk snapshot save -o json").stdout)["name"]
+        shell(self.cluster, "mk kubeconfig revoke anna")
+        self.assertFalse(self.may(old, "get namespaces"))
+        eventually(lambda: "mk-kubeconfig-anna" not in self.cluster.mk_kubectl("get", "serviceaccounts", "-A").stdout)
+        self.cluster.stop()
+        shell(self.cluster, f"mk snapshot restore {snapshot}")
+        self.cluster.start()
+        self.assertEqual((self.may(old, "get namespaces"), self.may(kept, "get namespaces")), (False, True))
+        (self.laptop.home / old).rename(self.laptop.home / "old")
+        new = self.issue("anna", "--role view")
+        self.assertEqual([self.may("old", "get namespaces"), self.may(new, "get secrets -A")], [False, False])
+
+    def test_a_credential_expires(self) -> None:
+        self.cluster.stop()
+        self.cluster.with_clock().start()
+        short = self.issue("short", "--ttl 8h")
+        self.assertTrue(self.may(short, "get namespaces"))
+        self.cluster.clock.advance(9 * 3600)
+        eventually(lambda: not self.may(short, "get namespaces"), 20, "the expiry")
