@@ -8,6 +8,7 @@ import { Drain } from './drain';
 import { Thing } from './feed';
 import { Action, Dialog, Problem } from './parts';
 import { go, pathOf, Place } from './route';
+import { ClaimDeletion } from './safety';
 
 const SCALED = ['deployments.apps', 'statefulsets.apps', 'replicasets.apps'];
 const RESTARTED = ['deployments.apps', 'statefulsets.apps', 'daemonsets.apps'];
@@ -96,6 +97,8 @@ export function Actions({ place, object }: { place: Place; object: Thing }): JSX
       {dialog === 'drain' ? <Drain node={place.name} close={close} /> : null}
       {dialog === 'delete' ? (
         <Dialog title={`Delete ${object.kind} ${place.name} and its dependents?`} close={close}>
+          {resource === 'persistentvolumeclaims' ? <ClaimDeletion claim={object} /> : null}
+          {resource === 'namespaces' ? <p>Its claims are deleted with it. The page of each says what happens to its data.</p> : null}
           <div class="actions">
             <Action text="Delete" tone="danger" run={() => remove(place, object)} />
             <button autofocus onClick={close}>

@@ -32,6 +32,8 @@ interface Options {
   type?: string;
   body?: string;
   signal?: AbortSignal;
+  /** It changes nothing, although its method is not GET. */
+  isReading?: boolean;
 }
 
 function headers(accept: string): Record<string, string> {
@@ -54,7 +56,8 @@ async function refusal(answer: Response): Promise<Refusal> {
 /** Whatever could change something needs the user's word first. */
 export async function request(path: string, options: Options = {}): Promise<Response> {
   const { method = 'GET', accept = 'application/json', type = 'application/json', body, signal } = options;
-  if (method !== 'GET' && !mayChange.value) throw new Refusal(0, 'the console is read-only: allow changes first');
+  if (method !== 'GET' && !options.isReading && !mayChange.value)
+    throw new Refusal(0, 'the console is read-only: allow changes first');
   const asked = body === undefined ? headers(accept) : { ...headers(accept), 'Content-Type': type };
   const answer = await fetch(path, { method, headers: asked, body, signal });
   if (!answer.ok) throw await refusal(answer);

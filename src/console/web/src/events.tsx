@@ -29,15 +29,17 @@ interface ListProps {
   pageSize: number;
   withSubjects?: boolean;
   keep?: (event: Thing) => boolean;
+  /** The text if `keep` leaves nothing. */
+  none?: string;
 }
 
-export function EventList({ feed, pageSize, withSubjects, keep = () => true }: ListProps): JSX.Element {
+export function EventList({ feed, pageSize, withSubjects, keep = () => true, none = 'Nothing matches the filter.' }: ListProps): JSX.Element {
   const [events, more] = usePaged(objects(feed).filter(keep).sort(newestFirst), pageSize);
   return (
     <>
       <Missing feed={feed} />
       {feed?.loaded && !events.length ? (
-        <p class="none">{feed.rows.size ? 'Nothing matches the filter.' : 'None in the last hour.'}</p>
+        <p class="none">{feed.rows.size ? none : 'None in the last hour.'}</p>
       ) : null}
       <ul class="events">
         {events.map((event) => {

@@ -2,11 +2,12 @@
 
 import type { JSX } from 'preact';
 import { useEffect } from 'preact/hooks';
-import { get, token } from './api';
+import { get, mayChange, token } from './api';
 import { fullName, splitApiVersion } from './discovery';
 import { Copied } from './parts';
+import { Repair, RepairRequest } from './repair';
 import { pathOf, Place } from './route';
-import { Store, use } from './store';
+import { kept, Store, use } from './store';
 import { now } from './words';
 
 interface Reference {
@@ -26,11 +27,16 @@ interface Statement {
 
 export interface Finding extends Statement {
   cure: string; // "COMMAND" or "COMMAND    # what it changes"
+  command?: string;
+  severity: 'critical' | 'warning' | 'note';
   repairs?: boolean;
+  decision?: boolean;
+  requests?: RepairRequest[];
   consequences?: Statement[];
 }
 
 export interface Report {
+  site: string;
   findings: Finding[];
   unread: string[]; // what this user may not read
   unchecked?: string[]; // what could not be examined for another reason
@@ -47,6 +53,8 @@ interface Examination {
 
 /** An examination reads the whole cluster. So all pages share the last one, and a longer pause follows each. */
 const latest = new Store<Examination & { user?: string; time: number }>({ time: 0 });
+/** The name of the cluster, as the last examination has told it. */
+export const site = kept('site', '');
 let wantedNamespace: string | undefined;
 let isExamining = false;
 
@@ -63,6 +71,7 @@ async function examine(ns: string): Promise<void> {
       (report) => ({ report }),
       (error: unknown) => ({ error }),
     );
+    if (result.report) site.set(result.report.site);
     latest.set({ ...result, user, time: Date.now() });
     await new Promise((resolve) => setTimeout(resolve, Math.min(SOON + (performance.now() - began) * 5, LATER)));
   }
@@ -98,15 +107,17 @@ function Subject({ of: { about, object } }: { of: Statement }): JSX.Element {
   );
 }
 
-function Cure({ finding: { cure, repairs, object } }: { finding: Finding }): JSX.Element {
-  const [command = '', ...comment] = cure.split('    # ');
+function Cure({ finding: { cure, command = '', repairs, decision, requests, object } }: { finding: Finding }): JSX.Element {
+  const comment = cure.slice(command.length).replace(/^\s*# /, '');
   const isLog = object?.resource === 'pods' && command.includes(' logs ');
+  const allowed = use(mayChange);
   return (
     <div class="cure">
-      <b class={repairs ? 'fine' : ''}>{repairs ? 'Repair' : 'Next step'}</b>
+      <b class={repairs ? 'fine' : decision ? 'busy' : ''}>{repairs ? 'Repair' : decision ? 'Decision' : 'Next step'}</b>
       <div>
-        <Copied text={command} />
-        {comment.length ? <p class="why">{comment.join(' ')}</p> : null}
+        {comment ? <p class="why">{comment}</p> : null}
+        {command ? <Copied text={command} /> : null}
+        {allowed && requests ? <Repair requests={requests} effect={comment} /> : null}
         {isLog ? <a href={`#${pathOf(placeOf(object))}?logs`}>Open the log</a> : null}
       </div>
     </div>
@@ -117,9 +128,10 @@ export function Findings({ findings = [] }: { findings?: Finding[] }): JSX.Eleme
   return (
     <ul>
       {findings.map((finding) => (
-        <li class="finding" key={finding.about + finding.reason}>
+        <li class={`finding ${finding.severity}`} key={finding.about + finding.reason}>
           <h2>
-            <Subject of={finding} /> {finding.reason ? <span class="state bad">{finding.reason}</span> : null}
+            <Subject of={finding} /> <span class={finding.severity === 'note' ? 'state' : 'state bad'}>{finding.reason}</span>
+            {finding.severity === 'warning' ? null : <small> {finding.severity}</small>}
           </h2>
           <p>{finding.what.startsWith(`${finding.reason}: `) ? finding.what.slice(finding.reason.length + 2) : finding.what}</p>
           <ul class="consequences" aria-label="Consequences">

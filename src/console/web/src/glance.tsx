@@ -1,13 +1,17 @@
 // The first page: is all well, and if not, what is there to do.
 
 import type { JSX } from 'preact';
+import { Applications, useVisible } from './applications';
 import { cellText } from './columns';
 import { EventList } from './events';
-import { Feed, useFeed } from './feed';
+import { link, Meter, Table } from './facts';
+import { Feed, Thing, useFeed, useObjects } from './feed';
 import { Findings, Report, useReport } from './findings';
-import { Missing, Problem, Section, State } from './parts';
-import { Servers } from './servers';
 import { space, Spaces } from './lists';
+import { useUsageColumns } from './metrics';
+import { Missing, Problem, Section, State, usePaged } from './parts';
+import { DataSafety } from './safety';
+import { Servers } from './servers';
 import { use } from './store';
 import { mood, plural } from './words';
 
@@ -23,14 +27,14 @@ function counts(feed: Feed | undefined, column: string): [string, number][] {
   return [...out].sort((one, other) => rank(one[0]) - rank(other[0]) || other[1] - one[1]);
 }
 
-function States({ feed, link }: { feed?: Feed; link: string }): JSX.Element {
+function States({ feed, list }: { feed?: Feed; list: string }): JSX.Element {
   return (
     <>
       <Missing feed={feed} />
       <ul class="states">
         {counts(feed, 'Status').map(([state, count]) => (
           <li key={state}>
-            <a href={`${link}?${encodeURIComponent(state)}`}>
+            <a href={`${list}?${encodeURIComponent(state)}`}>
               <b>{count}</b> <State text={state} />
             </a>
           </li>
@@ -40,28 +44,56 @@ function States({ feed, link }: { feed?: Feed; link: string }): JSX.Element {
   );
 }
 
+/** The nodes that are not Ready come first. */
+function NodeUsage({ feed }: { feed?: Feed }): JSX.Element {
+  const { columns } = useUsageColumns({ group: '', version: 'v1', resource: 'nodes', ns: '', name: '' });
+  const status = feed?.columns.findIndex(({ name }) => name === 'Status') ?? -1;
+  const all = [...(feed?.rows.values() ?? [])].map(({ cells, object }) => ({ state: cellText(cells[status]), object }));
+  const [shown, more] = usePaged(
+    all.sort((one, other) => Number(one.state === 'Ready') - Number(other.state === 'Ready')),
+    6,
+  );
+  const rows = shown.map(({ state, object }) => [
+    link('v1', 'Node', object.metadata.name),
+    <State text={state} />,
+    ...columns.map(({ read }) => read(object)).map((reading) => reading && <Meter {...reading} />),
+  ]);
+  if (!feed?.loaded) return <Missing feed={feed} />;
+  return (
+    <>
+      <Table columns={['Name', 'State', ...columns.map(({ name }) => name)]} rows={rows} />
+      {more}
+    </>
+  );
+}
+
+function problemsIn(report: Report | undefined): number {
+  return report?.findings.filter(({ severity }) => severity !== 'note').length ?? 0;
+}
+
 function headline(report: Report | undefined): string {
   if (!report) return 'Checking the cluster';
-  if (report.findings.length) return `${plural(report.findings.length, 'thing is', 'things are')} wrong`;
+  if (problemsIn(report)) return `${plural(problemsIn(report), 'thing is', 'things are')} wrong`;
   if (report.unchecked?.length) return 'No problems in what could be checked';
   return report.unread.length ? 'No problems in the resources that you can read' : 'No problems found';
 }
 
-/** Of the whole cluster; of one namespace for who may not see more. */
-function useSeen(resource: string, ns: string, query = ''): Feed | undefined {
-  const all = useFeed(`/api/v1/${resource}${query}`);
-  const some = useFeed(all?.refusal && ns ? `/api/v1/namespaces/${ns}/${resource}${query}` : undefined);
+/** Without the objects' contents, which a large list does not need here. */
+function usePods(ns: string): Feed | undefined {
+  const all = useFeed('/api/v1/pods');
+  const some = useFeed(all?.refusal && ns ? `/api/v1/namespaces/${ns}/pods` : undefined);
   return some ?? all;
 }
 
 export function Glance(): JSX.Element {
   const ns = use(space);
-  const nodes = useFeed('/api/v1/nodes');
-  const pods = useSeen('pods', ns);
-  const warnings = useSeen('events', ns, '?fieldSelector=type%3DWarning&includeObject=Object');
+  const nodes = useObjects('/api/v1/nodes');
+  const pods = usePods(ns);
+  const warnings = useVisible('/api/v1', 'events', ns, '?fieldSelector=type%3DWarning');
+  const isCurrent = ({ involvedObject: { kind, uid } }: Thing) => kind !== 'Pod' || !uid || Boolean(pods?.rows.has(uid));
   const version = (nodes?.version ?? 0) + (pods?.version ?? 0) + (warnings?.version ?? 0);
   const { report, error } = useReport(version, ns);
-  const isWrong = Boolean(error) || (report?.findings.length ?? 0) > 0;
+  const isWrong = Boolean(error) || problemsIn(report) > 0;
   return (
     <>
       <div role="status">
@@ -80,17 +112,19 @@ export function Glance(): JSX.Element {
       {report?.unchecked?.map((what) => (
         <p class="none">Not checked: {what}</p>
       ))}
+      <Applications ns={ns} />
+      <DataSafety />
       <div class="pair">
         <Section title="Nodes" count={nodes?.rows.size}>
-          <States feed={nodes} link="#/api/v1/nodes" />
+          <NodeUsage feed={nodes} />
         </Section>
         <Section title="Pods" count={pods?.rows.size}>
-          <States feed={pods} link="#/api/v1/pods" />
+          <States feed={pods} list="#/api/v1/pods" />
         </Section>
       </div>
       <Servers />
       <Section title="Latest warnings">
-        <EventList feed={warnings} pageSize={8} withSubjects />
+        <EventList feed={warnings} pageSize={8} withSubjects keep={isCurrent} none="None in the last hour." />
       </Section>
     </>
   );

@@ -12,6 +12,7 @@ import { go, pathOf, Place, Route } from './route';
 import { kept, use } from './store';
 import { Network } from './network';
 import { Operations } from './operations';
+import { DeletedVolumes } from './recovery';
 import { Backups, isMirrored, lastBackup, Mirrors } from './volumes';
 
 /** The namespace that is looked at; "" for all. */
@@ -163,6 +164,7 @@ function Tabs({ chapter, current, ns }: { chapter: Chapter; current: string; ns:
   const volumes = objects(useFeed(chapter.title === 'Storage' ? '/api/v1/persistentvolumes' : undefined));
   for (const [path, { title, has }] of VOLUME_PAGES)
     if (current === path || volumes.some(has)) tabs.push({ title, link: `#${path}`, on: current === path });
+  if (chapter.title === 'Storage') tabs.push({ title: 'Trash', link: '#/trash', on: current === '/trash' });
   if (tabs.length < 2) return null;
   return (
     <nav class="tabs" aria-label={chapter.title}>
@@ -200,6 +202,16 @@ export function VolumePage({ path }: { path: string }): JSX.Element {
       {error ? <Problem error={error} /> : null}
       <Findings findings={report?.findings.filter(({ reason }) => reasons.test(reason))} />
       {feed?.loaded ? <List volumes={objects(feed)} /> : <Missing feed={feed} />}
+    </>
+  );
+}
+
+export function TrashPage(): JSX.Element {
+  return (
+    <>
+      <h1>Trash</h1>
+      <Tabs chapter={CHAPTERS.find((each) => each.title === 'Storage')!} current="/trash" ns={use(space)} />
+      <DeletedVolumes />
     </>
   );
 }

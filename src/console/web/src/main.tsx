@@ -8,9 +8,10 @@ import { CreatePage } from './create';
 import { discover, fullName, resources } from './discovery';
 import { EventsPage } from './events';
 import { lost } from './feed';
+import { site } from './findings';
 import { Glance } from './glance';
 import { Shortcuts } from './keys';
-import { chapterOf, CHAPTERS, Everything, linkOf, ListPage, NetworkPage, space, VOLUME_PAGES, VolumePage } from './lists';
+import { chapterOf, CHAPTERS, Everything, linkOf, ListPage, NetworkPage, space, TrashPage, VOLUME_PAGES, VolumePage } from './lists';
 import { Login } from './login';
 import { ObjectPage } from './object';
 import { Problem } from './parts';
@@ -25,6 +26,7 @@ function Page({ at }: { at: Route }): JSX.Element {
   if (path === '/network') return <NetworkPage />;
   if (path === '/everything') return <Everything />;
   if (path === '/create') return <CreatePage />;
+  if (path === '/trash') return <TrashPage />;
   if (VOLUME_PAGES.has(path)) return <VolumePage path={path} />;
   if (place?.name) return <ObjectPage key={path} route={at} place={place} />;
   if (place && ['events', 'events.events.k8s.io'].includes(fullName(place))) return <EventsPage place={place} />;
@@ -46,7 +48,8 @@ class Guard extends Component<{ children: ComponentChildren }, { error?: unknown
 
 function Menu({ at }: { at: Route }): JSX.Element {
   const ns = use(space);
-  const chapter = at.path === '/network' ? 'Network' : VOLUME_PAGES.has(at.path) ? 'Storage' : chapterOf(at.place)?.title;
+  const isStorage = at.path === '/trash' || VOLUME_PAGES.has(at.path);
+  const chapter = at.path === '/network' ? 'Network' : isStorage ? 'Storage' : chapterOf(at.place)?.title;
   const entries = [
     { title: 'Cluster', link: '#/', on: at.path === '/' },
     ...CHAPTERS.map(({ title, kinds }) => ({
@@ -75,11 +78,14 @@ function App(): JSX.Element {
   const at = use(route);
   const isLost = use(lost) > 0;
   const changes = use(mayChange);
+  const name = use(site);
   const main = useRef<HTMLElement>(null);
   useEffect(() => {
     main.current?.scrollTo(0, 0);
-    document.title = [at.place?.name || at.place?.resource, 'mk'].filter(Boolean).join(' - ');
   }, [at.path]);
+  useEffect(() => {
+    document.title = [at.place?.name || at.place?.resource, name, 'mk'].filter(Boolean).join(' - ');
+  }, [at.path, name]);
   const credential = use(token);
   usePolled(credential || undefined, 60, discover);
   use(resources); // Links depend on them.
@@ -90,8 +96,8 @@ function App(): JSX.Element {
         To the page
       </button>
       <header>
-        <a class="brand" href="#/">
-          mk
+        <a class="brand" href="#/" title={name}>
+          <small>mk</small> {name}
         </a>
         <button class="find" onClick={() => search.set('')}>
           Search<kbd class="wide">Ctrl-K</kbd>

@@ -3,7 +3,7 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { ask, mayChange } from './api';
-import { ago, Table } from './facts';
+import { ago, items, Table } from './facts';
 import { objects, type Thing, useObjects } from './feed';
 import { Action, Dialog, Section, State, Unavailable } from './parts';
 import { use } from './store';
@@ -38,12 +38,17 @@ function newestFirst(one: Thing, other: Thing): number {
   return other.metadata.creationTimestamp.localeCompare(one.metadata.creationTimestamp);
 }
 
+function involves({ spec = {}, status = {} }: Thing, { metadata: { namespace, name } }: Thing): boolean {
+  return [spec, ...items(status.volumes)].some((each) => each.namespace === namespace && each.claim === name);
+}
+
 /** It shows nothing if there are none, or if the server does not serve the kind. */
-export function Operations(): JSX.Element | null {
+export function Operations({ claim }: { claim?: Thing }): JSX.Element | null {
   const feed = useObjects(OPERATIONS);
   const allowed = use(mayChange);
   if (feed?.refusal && feed.refusal.status !== 404) return <Unavailable what="The list of operations" error={feed.refusal} />;
   const rows = objects(feed)
+    .filter((operation) => !claim || involves(operation, claim))
     .sort(newestFirst)
     .map(({ metadata: { name, uid, creationTimestamp, deletionTimestamp }, spec = {}, status = {} }) => {
       const { phase = 'Pending', progress, message } = status;

@@ -5,6 +5,7 @@ import { ago, items, joined, link, Table } from './facts';
 import { Thing } from './feed';
 import { keyOf } from './metrics';
 import { State } from './parts';
+import { BackUpNow } from './recovery';
 
 export function lastBackup({ metadata }: Thing): string | undefined {
   return metadata.annotations?.['mk.io/last-backup'];
@@ -56,6 +57,11 @@ function copyState({ percent, disk, state }: Thing, copies: Thing[]): string {
   return state === 'Current' ? state : 'Outdated';
 }
 
+export function hasTwoCurrentCopies(volume: Thing): boolean {
+  const copies = items(mirrorRecord(volume)?.copies);
+  return copies.length === 2 && copies.every((copy) => copy.node && copyState(copy, copies) === 'Current');
+}
+
 export function copiesOf(volume: Thing): ComponentChildren[] {
   const record = mirrorRecord(volume);
   return items(record?.copies).map((copy) => {
@@ -89,9 +95,8 @@ export function Backups({ volumes }: { volumes: Thing[] }): JSX.Element {
       <section>
         <Table columns={['Claim', 'Last backup', 'State', 'Node', 'Volume']} rows={rows} />
       </section>
-      <p class="none">
-        On a server, <code>mk backup list</code> shows the older backups, and <code>mk backup restore</code> restores one.
-      </p>
+      <BackUpNow />
+      <p class="none">The page of a claim lists its older backups, and restores them.</p>
     </>
   );
 }

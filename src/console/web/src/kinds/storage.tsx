@@ -1,30 +1,42 @@
 // Claims, volumes and their classes.
 
 import type { JSX } from 'preact';
+import { get } from '../api';
 import { ago, chips, Facts, joined, KindView, link, Meter, pairs } from '../facts';
 import { objects, Thing, useObjects } from '../feed';
 import { Related } from '../grid';
 import { keyOf, useVolumeUsage } from '../metrics';
+import { Operations } from '../operations';
 import { Missing, Section, State, Unavailable } from '../parts';
+import { usePolled } from '../poll';
+import { ClaimBackups } from '../recovery';
 import { pathOf } from '../route';
+import { deletionText, useVolumeOf } from '../safety';
 import { claimLink, copiesOf, dataNode, lastBackup, volumeState } from '../volumes';
+import { bytes } from '../words';
 import { uses } from './pod';
 
 /** `nodes` may have the claim mounted. The user may lack the right to read its volume. */
 function Data({ claim, volume, nodes }: { claim?: string; volume?: Thing; nodes: string[] | 'all' }): JSX.Element {
   const { value, error } = useVolumeUsage(claim ? nodes : []);
   const usage = value?.get(claim ?? '');
+  // The node walks the volume's files for this.
+  const path = claim && nodes !== 'all' && nodes[0] ? `/api/v1/nodes/${nodes[0]}/proxy/claimUsage/${claim}` : undefined;
+  const own = usePolled(path, 120, (signal) => get<{ usedBytes: number }>(path!, undefined, signal)).value;
   const [first, second] = volume ? copiesOf(volume) : [];
   return (
     <Section title="Data">
       <Facts
         facts={[
+          ['Its files', own && bytes(own.usedBytes)],
           ['File system usage', usage ? <Meter {...usage} /> : value && 'measured only while a pod mounts it'],
           ['State', volume && <State text={volumeState(volume)} />],
           ['Node', volume && link('v1', 'Node', dataNode(volume))],
           ['Last backup', volume && (ago(lastBackup(volume)) ?? 'none')],
+          ['Not in the last backup', volume?.metadata.annotations?.['mk.io/not-saved']],
           ['First copy', first],
           ['Second copy', second],
+          ['If the claim is deleted', claim && deletionText(volume)],
         ]}
       />
       <Unavailable what="Usage" error={error} />
@@ -44,9 +56,8 @@ export const claim: KindView = {
     const ns = object.metadata.namespace;
     const { volumeName } = object.spec;
     const pods = useObjects(pathOf({ resource: 'pods', ns }));
-    const [volume] = objects(
-      useObjects(volumeName ? `/api/v1/persistentvolumes?fieldSelector=metadata.name%3D${volumeName}` : undefined),
-    );
+    const volume = useVolumeOf(object);
+    const newest = volume && lastBackup(volume);
     const users = objects(pods).filter((pod) => uses(pod, object));
     const nodes = new Set<string>(users.filter(({ status }) => status?.phase === 'Running').map(({ spec }) => spec.nodeName));
     return (
@@ -58,6 +69,8 @@ export const claim: KindView = {
             <p>{joined([link('v1', 'Pod', metadata.name, ns), link('v1', 'Node', spec.nodeName)], ' on ')}</p>
           ))}
         </Section>
+        {newest ? <ClaimBackups namespace={ns ?? ''} claim={object.metadata.name} newest={newest} /> : null}
+        <Operations claim={object} />
       </>
     );
   },

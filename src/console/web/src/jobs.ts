@@ -1,0 +1,91 @@
+// The backup jobs of a server, and what it reads out of the backups (mk/backup/service.h, mk/backup/reading.h).
+
+import { ask, get } from './api';
+
+const BACKUP = '/mk/v1/backup';
+
+/** A volume in the result of a job, or in its plan. */
+export interface JobItem {
+  namespace?: string;
+  claim?: string;
+  node?: string;
+  time?: string;
+  bytes?: number;
+  error?: string;
+  skipped?: string;
+  inconsistency?: string;
+  lostCount?: number;
+}
+
+export interface JobResult {
+  items?: JobItem[];
+  notes?: string[];
+  number?: number;
+  error?: string;
+  waiting?: string[];
+  omitted?: { kind: string; namespace?: string; claim?: string; reason: string }[];
+  destinations?: JobResult[];
+}
+
+interface Job {
+  finished: boolean;
+  activity?: string;
+  notes?: string[];
+  error?: string;
+  result?: JobResult;
+}
+
+export interface Destination {
+  destination: string;
+  time: string;
+  failing: boolean;
+}
+
+/** What one backup has of a claim. */
+export interface ClaimCopy {
+  number: number;
+  time?: string;
+  bytes?: number;
+  state: string;
+  why?: string;
+}
+
+export async function destinations(signal: AbortSignal): Promise<Destination[]> {
+  return (await get<{ items: Destination[] }>(BACKUP, undefined, signal)).items;
+}
+
+/** The job continues on the server if the page is closed. Each answer waits a second for its end. */
+export async function runJob(verb: string, request: object, show: (activity: string) => void): Promise<JobResult> {
+  const { id } = JSON.parse(await ask(`${BACKUP}/${verb}`, { method: 'POST', body: JSON.stringify(request) })) as { id: string };
+  for (;;) {
+    const { finished, activity, notes = [], error, result } = await get<Job>(`${BACKUP}/${id}`);
+    if (error) throw new Error(error);
+    if (finished) return { ...result, notes: [...new Set([...notes, ...(result?.notes ?? [])])] };
+    show(activity ?? '');
+  }
+}
+
+export async function claimHistory(namespace: string, claim: string): Promise<ClaimCopy[]> {
+  const call = async (verb: string, body: object) =>
+    JSON.parse(await ask(`${BACKUP}/${verb}`, { method: 'POST', body: JSON.stringify(body), isReading: true })) as {
+      id: string;
+      base64?: string;
+      last?: boolean;
+    };
+  const { id } = await call('read', { verb: 'history', namespace, claim });
+  let bytes = '';
+  try {
+    for (let isLast = false; !isLast; ) {
+      const { base64 = '', last = false } = await call('read-next', { id, offset: bytes.length });
+      bytes += atob(base64);
+      isLast = last;
+    }
+  } finally {
+    await call('read-close', { id }).catch(() => undefined); // The server also closes an idle stream.
+  }
+  const text = new TextDecoder().decode(Uint8Array.from(bytes, (each) => each.charCodeAt(0)));
+  return text
+    .split('\n')
+    .filter(Boolean)
+    .map((line) => JSON.parse(line) as ClaimCopy);
+}

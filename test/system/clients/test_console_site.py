@@ -1,0 +1,99 @@
+"""The console's first page, and the ways back to data that it offers, in a real browser.
+
+With MK_PICTURES=FOLDER the tests also save what they see, at the width of a laptop and of a phone.
+"""
+
+import os
+import pathlib
+from typing import Any
+
+from lab import fixture
+from lab.backups import CLAIMS, BackupCase
+from lab.browser import Browser
+from lab.fixture import SEES, pod
+from lab.manual import shell
+from lab.wait import eventually
+from test_console import start_console
+from test_console_pages import CLIPPED
+
+
+class Site(BackupCase):
+    def setUp(self) -> None:
+        self.cluster = self.site(self.directory(), site_name="Bakery North")
+        desk = fixture.lab.host("desk")
+        self.addCleanup(desk.end)
+        browser = Browser(desk)
+        self.addCleanup(browser.end)
+        self.page = browser.open(start_console(desk, "admin", self.cluster.kubeconfig))
+
+    def fits_both_widths(self, name: str) -> None:
+        for width in (390, 1280):
+            self.page.resize(width=width, height=1400 if width < 600 else 900)
+            self.assertEqual(self.page.run(CLIPPED), [], width)
+            if folder := os.environ.get("MK_PICTURES"):
+                self.page.picture(f"{folder}/{name}-{width}.webp", format="webp", quality=80)
+        self.assertEqual(self.page.problems(), [])
+
+    def links(self) -> Any:
+        return self.page.run("[...document.querySelectorAll('#app a[target]')].map((each) => each.href)")
+
+    def test_the_first_page_shows_the_site_and_repairs_a_finding(self) -> None:
+        cluster, page = self.cluster, self.page
+        self.run_app(cluster, "shop", command=SEES, ports=[{"containerPort": 8080}])
+        self.run_app(cluster, "orders")
+        shell(cluster, "kubectl expose deployment shop --port 80 --target-port 8080\n"
+                       "kubectl create ingress shop --rule 'shop.local/*=shop:80'\n"
+                       "kubectl annotate pvc shop mk.io/backup=false")
+        cluster.api.create("/api/v1/namespaces/default/pods", pod("passing", image="registry.example/absent:v1"))
+        page.sees("Bakery North", "ErrImageNeverPull")
+        shell(cluster, "kubectl delete pod passing")
+        page.sees("No problems found", "Applications 2", "1 of 1", "0 of 2", "no backup has been made of it", "None in the last hour")
+        self.assertEqual(self.links(), ["http://shop.local/"])
+        self.assertNotIn("Back up now", page.text())
+        page.click("Allow changes")
+        shell(cluster, "mk backup password")
+        page.click("Back up now")
+        page.sees("Backup 1 is saved", "1 of 2", seconds=60)
+
+        shell(cluster, "kubectl set resources deployment orders --requests cpu=250")
+        page.sees("1 thing is wrong", "requests cpu 250", "Dry run", seconds=120)
+        self.fits_both_widths("first-page")
+        page.click("Dry run")
+        page.sees("cpu: 250m")
+        self.fits_both_widths("repair")
+        orders = "/apis/apps/v1/namespaces/default/deployments/orders"
+        self.assertNotIn("'250m'", str(cluster.api.get(orders)["spec"]))
+        page.click("Apply the repair")
+        page.sees("No problems found", seconds=60)
+        self.assertIn("'250m'", str(cluster.api.get(orders)["spec"]))
+
+    def test_a_claim_is_restored_beside_the_original_and_undeleted(self) -> None:
+        cluster, page = self.cluster, self.page
+        self.run_app(cluster, "orders")
+        note = pathlib.Path(self.path(cluster, "orders"), "note")
+        note.write_text("saved")
+        self.back_up(cluster)
+        note.write_text("newer")
+        page.run(f"location.hash = '{CLAIMS.format('default')}/orders'")
+        page.sees("Backups 1", "Its data moves to the trash")
+        page.click("Allow changes")
+        self.fits_both_widths("claim")
+        page.click("Restore")
+        page.click("Dry run")
+        page.sees("This creates the claim default/orders-backup-1", "No existing claim changes")
+        self.fits_both_widths("restore")
+        page.click("Create the claim")
+        eventually(lambda: (self.path(cluster, "orders-backup-1") / "note").read_text() == "saved", 60, "the restored claim")
+        self.assertEqual(note.read_text(), "newer")
+        page.sees("The data is back", seconds=60)
+        page.click("Close")
+
+        shell(cluster, "kubectl delete deployment/orders pvc/orders")
+        eventually(lambda: not note.exists(), 60, "the move to the trash")
+        page.run("location.hash = '/trash'")
+        page.click("Undelete")
+        page.click("Dry run")
+        page.sees("This creates the claim default/orders on node")
+        self.fits_both_widths("undelete")
+        page.click("Create the claim")
+        eventually(lambda: (self.path(cluster, "orders") / "note").read_text() == "newer", 60, "the undeleted claim")
