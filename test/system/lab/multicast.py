@@ -38,13 +38,13 @@ class Avahi:
         uses = "".join(f"use-ipv{each}={'yes' if each in families else 'no'}\n" for each in "46")
         (folder / "avahi.conf").write_text(f"[server]\nhost-name={name or host.name}\nenable-dbus=no\nallow-interfaces=eth0\n{uses}"
                                            "[wide-area]\nenable-wide-area=no\n")
-        (folder / "nsswitch.conf").write_text("passwd: files\ngroup: files\nhosts: files mdns_minimal\n")
+        (folder / "nsswitch.conf").write_text("passwd: files\ngroup: files\nhosts: files mdns4_minimal\n")
         host.run("mount", "--bind", str(folder / "nsswitch.conf"), "/etc/nsswitch.conf")
         self.process = host.start(str(self.log), programs.need("avahi-daemon"), "--file", str(folder / "avahi.conf"),
                                   "--no-drop-root", "--no-chroot", "--no-rlimits", "--no-proc-title")
         eventually(lambda: "Server startup complete" in tail(self.log, 100), 30, "the start of Avahi")
 
     def resolve(self, name: str, family: int = 4) -> str:
-        """Returns the address that the C library gives a program, or an empty text."""
-        words = self.host.run("getent", f"ahostsv{family}", name, check=False).stdout.split()
+        """Returns the address that nss-mdns gives a program, or an empty text."""
+        words = self.host.run("getent", "-s", f"mdns{family}_minimal", f"ahostsv{family}", name, check=False).stdout.split()
         return str(words[0]) if words else ""
