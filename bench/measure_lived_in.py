@@ -173,15 +173,17 @@ class Comparison:
             eventually(lambda: not node.api.get(CORE + "/pods?labelSelector=!group")["items"], 60, "the end of the pods")
 
 
-def start_nodes(bench: Any) -> list[MeteredNode]:
-    """The first node is mk, and the last one is Kubernetes."""
+def crun_beside(bench: Any) -> Path | None:
     architecture = {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine(), "arm")
     crun = Path(bench.binary).with_name(f"crun-linux-{architecture}")
-    nodes: list[MeteredNode] = []
-    if crun.exists():
-        nodes.append(MkNode(bench, "mk", DISK, crun))
-    else:
+    if not crun.exists():
         bench.say(f"{crun} is missing, so mk is measured only with runc")
+    return crun if crun.exists() else None
+
+
+def start_nodes(bench: Any) -> list[MeteredNode]:
+    """The first node is mk, and the last one is Kubernetes."""
+    nodes = [MkNode(bench, "mk", DISK, crun)] if (crun := crun_beside(bench)) else []
     return [*nodes, MkNode(bench, "mk with runc", f"{DISK}/elsewhere", None), KubernetesNode(bench)]
 
 

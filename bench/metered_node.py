@@ -86,8 +86,8 @@ class MeteredNode:
 
 
 class MkNode(MeteredNode):
-    def __init__(self, bench: Any, name: str, data: str, crun: Path | None) -> None:
-        cluster = clusters.Cluster(bench.lab, "mk")
+    def __init__(self, bench: Any, name: str, data: str, crun: Path | None, flags: tuple[str, ...] = ()) -> None:
+        cluster = clusters.Cluster(bench.lab, "mk", flags=flags)
         super().__init__(name, cluster.host)
         # Two nodes that ran the same file would share its pages.
         cluster.data, cluster.mk = data, shutil.copy(bench.mk, self.folder)
