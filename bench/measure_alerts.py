@@ -27,7 +27,8 @@ def run(bench: Any) -> None:
             used = {node: node.counters() - before[node] for node in nodes}
             for node, each in used.items():
                 bench.report.add(f"alerts, processor: {node.name}", "% of a core", 100 * each.processor_seconds / each.seconds)
-            bench.report.add("alerts, processor: with / without", "x", used[watched].processor_seconds / used[plain].processor_seconds)
+            ratio = used[watched].processor_seconds / used[plain].processor_seconds
+            bench.report.add("alerts, processor: with / without", "x", ratio)
         for activity in activities:
             activity.stop()
         bench.report.add("alerts, messages of the healthy node", "", len(inbox.requests))

@@ -58,7 +58,7 @@ def run(bench: Any) -> None:
             layout = folder / "built.tar"
             oci_image.write_tarball(str(layout), [oci_image.Image("app:latest", [base, top], {"Cmd": ["/bin/serve"]})])
             archive.unlink(missing_ok=True)
-            laptop.run("skopeo", "copy", f"oci-archive:{layout}", f"docker-archive:{archive}:app:latest")  # as `docker save` writes
+            laptop.run("skopeo", "copy", f"oci-archive:{layout}", f"docker-archive:{archive}:app:latest")
             seconds[side] = seconds_until_ready(cluster, f"{side}-{number}", agent.host.name, name, push)
             clusters.delete_pods(cluster)
         if number > 0:

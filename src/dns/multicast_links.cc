@@ -8,6 +8,8 @@
 #include <cerrno>
 #include <cstring>
 
+#include "mk/base/sys.h"
+
 namespace mk::dns {
 namespace {
 
@@ -66,14 +68,14 @@ SocketAddress SocketAddress::of_group(IpFamily family, int link_index) {
     sockaddr_in group{};
     group.sin_family = AF_INET;
     group.sin_port = htons(kMulticastDnsPort);
-    ::inet_pton(AF_INET, "224.0.0.251", &group.sin_addr);
+    sys::inet_pton(AF_INET, "224.0.0.251", &group.sin_addr);
     return socket_address_of(group);
   }
   sockaddr_in6 group{};
   group.sin6_family = AF_INET6;
   group.sin6_port = htons(kMulticastDnsPort);
   group.sin6_scope_id = static_cast<std::uint32_t>(link_index);
-  ::inet_pton(AF_INET6, "ff02::fb", &group.sin6_addr);
+  sys::inet_pton(AF_INET6, "ff02::fb", &group.sin6_addr);
   return socket_address_of(group);
 }
 

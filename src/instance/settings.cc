@@ -3,63 +3,15 @@
 #include <algorithm>
 
 #include "mk/api/encoding.h"
-#include "mk/api/list_limits.h"
-#include "mk/api/quantity.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
-#include "mk/kubelet/devices.h"
-#include "mk/kubelet/kubelet.h"
-#include "mk/net/heartbeat.h"
 #include "mk/podnetwork/pod_network.h"
+#include "setting_checks.h"
 
 // The declarations of all settings. The parser, --help, the manual's tables and the comparison of servers
 // are derived from them.
 namespace mk::instance {
 namespace {
-
-Result<void> check_shutdown(Options& options) {
-  if (options.shutdown_seconds > 0) return ok();
-  return Error(Reason::kInvalid, "--shutdown-seconds must be at least 1");
-}
-
-Result<void> check_heartbeat(Options& options) {
-  const int seconds = options.heartbeat_seconds;
-  if (seconds >= net::kDefaultHeartbeatSeconds && seconds <= net::kMaxHeartbeatSeconds) return ok();
-  return Error(Reason::kInvalid, "--heartbeat-seconds must be between 10 and 120");
-}
-
-Result<void> check_gateway(Options& options) {
-  if (options.mdns != "auto" && options.mdns != "on" && options.mdns != "off")
-    return Error(Reason::kInvalid, "--mdns must be auto, on or off, not \"" + options.mdns + "\"");
-  const std::string& mode = options.gateway;
-  if (mode == "auto" || mode == "full" || mode == "relay" || mode == "off") return ok();
-  return Error(Reason::kInvalid, "--gateway must be auto, full, relay or off, not \"" + mode + "\"");
-}
-
-Result<void> check_trash_retention(Options& options) {
-  const auto valid = volumes::parse_retention(options.volume_trash_retention);
-  return valid.ok() ? ok() : Error(Reason::kInvalid, "--volume-trash-retention " + valid.error().message());
-}
-
-Result<void> check_devices(Options& options) {
-  return kubelet::check_device_settings(options.device);
-}
-
-Result<void> check_list_limits(Options& options) {
-  auto limits = api::ListLimits::parse(options.list_limit);
-  return limits.ok() ? ok() : std::move(limits).error().wrap("--list-limit");
-}
-
-Result<void> parse_memory_limit(Options& options) {
-  const std::string& text = options.memory_limit_text;
-  if (text.empty()) return ok();
-  const auto quantity = api::Quantity::parse(text);
-  if (!quantity.ok() || quantity->value() < (64 << 20))
-    return Error(Reason::kInvalid,
-                 "--memory-limit must be a quantity of at least 64Mi, not \"" + text + "\"");
-  options.memory_limit = static_cast<std::size_t>(std::min<std::int64_t>(quantity->value(), PTRDIFF_MAX));
-  return ok();
-}
 
 template <std::string Options::*kFile, std::string Options::*kToken>
 Result<void> read_token_file(Options& options) {
@@ -197,11 +149,16 @@ std::vector<Setting> node_settings() {
               "saves Secrets if the cluster permits it"),
       Setting("mdns", &Options::mdns,
               "announce .local names by multicast DNS: on, off, or auto, which follows the servers, and is "
-              "on in a "
-              "new cluster without the CIS profile"),
+              "on in a new cluster without the CIS profile")
+          .checked(check_mdns),
       Setting("resolv-conf", &Options::resolv_conf, "resolv.conf file with the upstream DNS servers")
           .as_in_k3s()
           .k3s_variable("K3S_RESOLV_CONF"),
+  };
+}
+
+std::vector<Setting> volume_settings() {
+  return {
       Setting("default-local-storage-path", &Options::default_local_storage_path,
               "directory of local-path volumes (default: storage in data-dir)")
           .as_in_k3s(),
@@ -567,6 +524,7 @@ const std::vector<SettingGroup>& setting_groups() {
       {"General", "", general_settings()},
       {"Joining a cluster", "", joining_settings()},
       {"Node", "", node_settings()},
+      {"Volumes", "", volume_settings()},
       {"Images and containers", "", runtime_settings()},
       {"Listening and names", "server", listening_settings()},
       {"Components", "server", component_settings()},

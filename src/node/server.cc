@@ -10,6 +10,7 @@
 #include "component_thread.h"
 #include "components.h"
 #include "controller_accounts.h"
+#include "controller_options.h"
 #include "deleted_nodes.h"
 #include "encryption/encryption.h"
 #include "first_start.h"
@@ -41,7 +42,6 @@
 #include "mk/instance/own_addresses.h"
 #include "mk/instance/process.h"
 #include "mk/instance/server_files.h"
-#include "mk/podnetwork/pod_network.h"
 #include "mk/proxy/virtual_ip.h"
 #include "mk/quorum/replicated_store.h"
 #include "mk/quorum/witness.h"
@@ -65,16 +65,11 @@
 #include "store_metrics.h"
 #include "throwaway/simulated_nodes.h"
 #include "token_keeper.h"
-#include "worker.h"
 
 namespace mk::node {
 namespace {
 
 constexpr Log kLog("node");
-
-std::string time_of(std::int64_t seconds) {
-  return rt::format_time(rt::WallTime(std::chrono::seconds(seconds)));
-}
 
 class ServerRole : public instance::Role {
  public:
@@ -111,7 +106,6 @@ class ServerRole : public instance::Role {
   Result<void> apply_manifests(client::Client& admin);
   rt::Task<Result<api::Json>> operate_on_nodes(apiserver::OperationCall call);
   rt::Task<Result<api::Json>> operate_on_health(apiserver::OperationCall call, DiskProbe probe);
-  rt::Task<Result<api::Json>> describe_site();
   std::vector<std::uint64_t> server_ids() const;
   rt::Task<> keep_certificates();
   Result<void> use_certificates();
@@ -180,13 +174,7 @@ Result<void> ServerRole::prepare() {
   audit_ = {options_.audit_log_path, options_.audit_policy_file, options_.audit_log_maxsize,
             options_.audit_log_maxbackup, options_.audit_log_maxage};
   MK_TRY(as_setting(read_api_arguments(options_, audit_, access_)));
-  controllers_.cis_profile = options_.cis();
-  controllers_.cluster_cidr = network_.cluster;
-  controllers_.service_cidr = network_.service;
-  controllers_.cluster_domain = options_.cluster_domain;
-  controllers_.load_balancer_pool = network_.load_balancer_pool;
-  if (options_.flannel_backend == podnetwork::kNetworkPlugins) controllers_.node_dns_port = kNodeDnsPort;
-  controllers_.has_foreign_proxy = ClusterNetwork::of(options_).has_foreign_proxy;
+  controllers_ = controller_options(options_, network_);
   MK_TRY(as_setting(controller::read_arguments(options_.kube_controller_manager_arg, controllers_)));
   for (const auto& argument : options_.kube_scheduler_arg)
     if (Argument(argument).name != "bind-address")
@@ -291,7 +279,9 @@ apiserver::ServerOptions ServerRole::server_options() {
   out.operations["images"] = [this](apiserver::OperationCall call) {
     return registry::operate(registry_.get(), std::move(call));
   };
-  out.operations["site"] = [this](const apiserver::OperationCall& /*call*/) { return describe_site(); };
+  out.operations["site"] = [this](const apiserver::OperationCall& /*call*/) {
+    return describe_site(options_, own_, api_->port());
+  };
   if (console_) out.console = console_->handler();
   return out;
 }
@@ -349,12 +339,6 @@ rt::Task<Result<api::Json>> ServerRole::operate_on_health(apiserver::OperationCa
   co_return co_await report_health(process_, options_, std::move(findings), std::move(call), probe);
 }
 
-// GET /mk/v1/site: its name, and where other machines reach the API.
-rt::Task<Result<api::Json>> ServerRole::describe_site() {
-  co_return api::Json(
-      api::JsonObject{{"name", site_name_of(options_)}, {"url", join_url_of(options_, own_, api_->port())}});
-}
-
 // Certificates end while mk runs, and clocks are corrected.
 rt::Task<> ServerRole::keep_certificates() {
   RetriedWork work("node", "CertificateRenewalFailed",
@@ -377,7 +361,8 @@ Result<void> ServerRole::use_certificates() {
   if (node_) MK_TRY(node_->use_certificates());
   MK_TRY(write_admin_kubeconfigs(options_, files_, api_->port()));
   MK_ASSIGN(const auto info, pki::parse_certificate(files_.serving.certificate_pem));
-  kLog.info("this server's certificates were renewed", "until", time_of(info.not_after));
+  const rt::WallTime until{std::chrono::seconds(info.not_after)};
+  kLog.info("this server's certificates were renewed", "until", rt::format_time(until));
   return ok();
 }
 
@@ -397,13 +382,6 @@ std::unique_ptr<controller::Manager> ServerRole::make_controllers() {
   manager.ca_pem = files_.ca.trusted();
   manager.ca = files_.ca;
   manager.metrics = &components_.controllers();
-  manager.service_lb = !instance::is_disabled(options_, "servicelb");
-  manager.local_storage = !instance::is_disabled(options_, "local-storage");
-  manager.helm_charts = !options_.disable_helm_controller;
-  manager.helm_job_image = options_.helm_job_image;
-  manager.system_default_registry = options_.system_default_registry;
-  if (instance::binds_one_address(options_)) manager.api_address = options_.bind_address;
-  manager.api_port = options_.https_listen_port;
   manager.has_other_voters = [this] { return group_->has_other_voters(); };
   const ControllerAccounts accounts(*api_, process_.loop, controllers_thread_);
   manager.aggregated_access = [accounts](const std::string& name) { return accounts.aggregated(name); };

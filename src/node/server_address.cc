@@ -11,6 +11,11 @@ namespace {
 
 constexpr Log kLog("node");
 
+std::string join_url_of(const instance::Options& options, const instance::OwnAddresses& own, int api_port) {
+  return "https://" +
+         endpoint_text(options.virtual_ip.empty() ? own.advertised : options.virtual_ip, api_port);
+}
+
 }  // namespace
 
 rt::Task<> follow_addresses(rt::Clock& clock, const instance::Options& options,
@@ -60,9 +65,10 @@ std::vector<std::string> other_api_addresses(const apiserver::Servers& servers) 
   return out;
 }
 
-std::string join_url_of(const instance::Options& options, const instance::OwnAddresses& own, int api_port) {
-  return "https://" +
-         endpoint_text(options.virtual_ip.empty() ? own.advertised : options.virtual_ip, api_port);
+rt::Task<Result<api::Json>> describe_site(const instance::Options& options, const instance::OwnAddresses& own,
+                                          int api_port) {
+  co_return api::Json(
+      api::JsonObject{{"name", site_name_of(options)}, {"url", join_url_of(options, own, api_port)}});
 }
 
 void write_join_url(const instance::Options& options, const instance::OwnAddresses& own, int api_port) {

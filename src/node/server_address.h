@@ -18,7 +18,9 @@ rt::Task<> follow_addresses(rt::Clock& clock, const instance::Options& options,
 
 // Saves the URL that `mk token create --print-join-command` prints.
 void write_join_url(const instance::Options& options, const instance::OwnAddresses& own, int api_port);
-std::string join_url_of(const instance::Options& options, const instance::OwnAddresses& own, int api_port);
+// GET /mk/v1/site: its name, and where other machines reach the API. The references must outlive the task.
+rt::Task<Result<api::Json>> describe_site(const instance::Options& options, const instance::OwnAddresses& own,
+                                          int api_port);
 
 std::string site_name_of(const instance::Options& options);
 // To this server's own API, as an administrator.

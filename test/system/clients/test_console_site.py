@@ -47,7 +47,8 @@ class Site(BackupCase):
         cluster.api.create("/api/v1/namespaces/default/pods", pod("passing", image="registry.example/absent:v1"))
         page.sees("Bakery North", "ErrImageNeverPull")
         shell(cluster, "kubectl delete pod passing")
-        page.sees("No problems found", "Applications 2", "1 of 1", "0 of 2", "no backup has been made of it", "None in the last hour")
+        page.sees("No problems found", "Applications 2", "1 of 1", "0 of 2", "no backup has been made of it",
+                  "None in the last hour")
         self.assertEqual(self.links(), ["http://shop.local/"])
         self.assertNotIn("Back up now", page.text())
         page.click("Allow changes")

@@ -60,4 +60,5 @@ class FromLaptop(unittest.TestCase):
         refused = laptop.shell("mk kubectl apply -f compose.yaml", check=False)
         self.assertEqual(refused.returncode, 1)
         self.assertRegex(refused.stderr, "is a Docker Compose file.*kompose convert")
-        self.assertIn("`mk images push` sends an image to a cluster", laptop.shell("docker save notes | mk images import -").stderr)
+        imported = laptop.shell("docker save notes | mk images import -")
+        self.assertIn("`mk images push` sends an image to a cluster", imported.stderr)

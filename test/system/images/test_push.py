@@ -25,7 +25,8 @@ def image(name: str, version: str = "one", megabytes: int = 0, processor: str | 
     top = Layer()
     top.text("/version", version)
     top.text("/ballast", random.Random(version).randbytes(megabytes * 10 ** 6).hex())
-    return Image(name, [tools_layer(), top], {"Cmd": ["sh", "-c", "cat /version; echo; exec serve"], "Env": ["PATH=/bin"]}, processor)
+    config = {"Cmd": ["sh", "-c", "cat /version; echo; exec serve"], "Env": ["PATH=/bin"]}
+    return Image(name, [tools_layer(), top], config, processor)
 
 
 def images(cluster: Cluster, *words: str, kubeconfig: str = "", check: bool = True) -> Any:
@@ -51,7 +52,8 @@ def create(cluster: Cluster, name: str, reference: str, node: str = "", policy: 
     eventually(lambda: cluster.api.create(f"/api/v1/namespaces/{space}/pods", body), 30, "the service account")
 
 
-def version_of(cluster: Cluster, name: str, reference: str, node: str = "", policy: str = "Always", space: str = "default") -> str:
+def version_of(cluster: Cluster, name: str, reference: str, node: str = "", policy: str = "Always",
+               space: str = "default") -> str:
     """Starts a pod, and returns the version that it runs."""
     create(cluster, name, reference, node, policy, space)
     eventually(lambda: must_be_ready(cluster.pod(space, name)), 60, f"the pod of {reference}")
@@ -141,12 +143,11 @@ class Push(unittest.TestCase):
     def test_a_node_runs_no_damaged_layer_and_a_push_repairs_it(self) -> None:
         cluster, made = self.cluster, image("localhost/damaged:latest", "sound")
         push(cluster, made)
-        other = image("", "wrong")
-        blob(cluster, made.layers[1]["digest"]).write_bytes(other.blobs[other.layers[1]["digest"]][:made.layers[1]["size"]].ljust(
-            made.layers[1]["size"], b"\0"))
+        layer = blob(cluster, made.layers[1]["digest"])
+        layer.write_bytes(layer.read_bytes()[:4] + b"time" + layer.read_bytes()[8:])  # It is still a valid gzip file.
         create(cluster, "damaged", "damaged")
-        eventually(lambda: "ErrImagePull" in json.dumps(cluster.pod("default", "damaged")["status"])
-                   or "ImagePullBackOff" in json.dumps(cluster.pod("default", "damaged")["status"]), 60, "the failed pull")
+        eventually(lambda: "digest" in cluster.pod("default", "damaged")["status"]["containerStatuses"][0]["state"]["waiting"][
+            "message"], 60, "the failed pull")
         cluster.mk_kubectl("delete", "pod", "damaged")
         cluster.kill()
         cluster.start()

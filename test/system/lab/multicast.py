@@ -11,7 +11,7 @@ from lab.wait import eventually
 
 # It prints the addresses and lifetimes that the nodes answer to one multicast question.
 ASK = """
-import json, sys, time, socket, zeroconf
+import ipaddress, json, sys, time, zeroconf
 name, version = sys.argv[1] + ".", sys.argv[2]
 client = zeroconf.Zeroconf(ip_version=zeroconf.IPVersion[f"V{version}Only"])
 question = zeroconf.DNSOutgoing(0)
@@ -20,7 +20,7 @@ for kind in (1, 28):
 client.send(question)
 time.sleep(1.5)
 found = [each for each in client.cache.entries_with_name(name) if isinstance(each, zeroconf.DNSAddress)]
-print(json.dumps(sorted({socket.inet_ntop(socket.AF_INET if each.type == 1 else socket.AF_INET6, each.address) for each in found})))
+print(json.dumps(sorted({str(ipaddress.ip_address(each.address)) for each in found})))
 """
 
 
@@ -36,8 +36,8 @@ class Avahi:
         self.host, folder = host, pathlib.Path(host.folder)
         self.log = folder / f"avahi-{name}.log"
         uses = "".join(f"use-ipv{each}={'yes' if each in families else 'no'}\n" for each in "46")
-        (folder / "avahi.conf").write_text(f"[server]\nhost-name={name or host.name}\nenable-dbus=no\nallow-interfaces=eth0\n{uses}"
-                                           "[wide-area]\nenable-wide-area=no\n")
+        (folder / "avahi.conf").write_text(f"[server]\nhost-name={name or host.name}\nenable-dbus=no\nallow-interfaces=eth0\n"
+                                           f"{uses}[wide-area]\nenable-wide-area=no\n")
         (folder / "nsswitch.conf").write_text("passwd: files\ngroup: files\nhosts: files mdns4_minimal\n")
         host.run("mount", "--bind", str(folder / "nsswitch.conf"), "/etc/nsswitch.conf")
         self.process = host.start(str(self.log), programs.need("avahi-daemon"), "--file", str(folder / "avahi.conf"),

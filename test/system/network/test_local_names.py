@@ -69,7 +69,7 @@ class LocalNames(unittest.TestCase):
 
         cluster.api.create("/api/v1/namespaces/default/pods", pod("client"))
         eventually(lambda: must_be_ready(cluster.pod("default", "client")), 40, "the client")
-        eventually(lambda: cluster.exec("default", "client", "wget", "-qO-", "http://shop.local/cgi-bin/who"), 40, "the page in a pod")
+        eventually(lambda: cluster.exec("default", "client", "wget", "-qO-", "http://shop.local/cgi-bin/who"), 40, "the name")
 
         status = own.run("sh", "-c", "cat /proc/$(pgrep -x mk-mdns)/status").stdout
         self.assertRegex(status, r"(?s)Uid:\t65534.*CapEff:\t0{16}.*NoNewPrivs:\t1\nSeccomp:\t2")
@@ -85,7 +85,7 @@ class LocalNames(unittest.TestCase):
         self.assertIn(f"the device at {printer.host.address} has the name printer.local",
                       cluster.wait_finding("LocalNameConflict")["what"].replace(printer.host.address6, printer.host.address))
         self.wait_name(client, "till.local", cluster.host.address)
-        self.assertEqual([each for each in ask_zeroconf(self.host("asker"), "printer.local") if "." in each], [printer.host.address])
+        self.assertEqual(ask_zeroconf(self.host("asker"), "printer.local"), [printer.host.address, printer.host.address6])
         self.assertNotIn("conflict", printer.log.read_text())
         self.assertIn("Host name conflict, retrying with till-2", Avahi(self.host("newcomer"), "till").log.read_text())
         printer.process.stop()
