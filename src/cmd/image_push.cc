@@ -185,18 +185,6 @@ std::string scratch_directory() {
   return chosen != nullptr && *chosen != '\0' ? chosen : "/var/tmp";
 }
 
-bool names_pushed_image(const api::Json& pod, const runtime::PushedImage& image) {
-  const auto is_it = [&image](std::string_view name) {
-    const auto reference = runtime::parse_reference(name);
-    return reference.ok() && runtime::is_pushed_as(image, *reference);
-  };
-  for (const char* field :
-       {"spec.containers", "spec.initContainers", "spec.ephemeralContainers", "spec.volumes"})
-    for (const api::Json& each : api::list(pod, field))
-      if (is_it(api::str(each, "image")) || is_it(api::str(each, "image.reference"))) return true;
-  return false;
-}
-
 }  // namespace
 
 Result<void> push_images(const KubeconfigChoice& kubeconfig, const std::string& path, const std::string& name,
@@ -242,7 +230,8 @@ Result<void> remove_pushed_image(const KubeconfigChoice& kubeconfig, const runti
           kubeconfig,
           Question{"GET", "/api/v1/pods?fieldSelector=status.phase!%3DSucceeded,status.phase!%3DFailed"}));
   for (const api::Json& pod : api::list(pods, "items"))
-    if (names_pushed_image(pod, image))
+    if (std::ranges::any_of(runtime::images_of_pod(pod),
+                            [&image](const auto& each) { return runtime::is_pushed_as(image, each); }))
       return Error(Reason::kConflict,
                    fmt::format("the pod {}/{} uses it; delete the pods that use it first",
                                api::str(pod, "metadata.namespace"), api::str(pod, "metadata.name")));

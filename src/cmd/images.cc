@@ -283,16 +283,20 @@ int images(std::vector<std::string> arguments) {
   const std::string& verb = call.subcommand;
   ImageOutput out(call.is_json);
   if (verb == "push") return push_from(flags, call.operands[0], name, out);
+  if (verb != "list" && verb != "remove" && flags.names_cluster())
+    return refuse_usage("images", verb + " takes no --kubeconfig");
   removal.words = call.operands;
-  const bool has_store =
-      file_exists(flags.options().paths().agent()) && (verb == "prune" || !flags.names_cluster());
+  const bool has_store = file_exists(flags.options().paths().agent()) && !flags.names_cluster();
   const auto cluster = verb == "list" || verb == "remove" ? cluster_of_images(flags) : std::nullopt;
   std::vector<runtime::ImageInfo> listed;
   if (cluster) {
     // The node's own images must not wait for a server that is stopped or has no quorum.
     const auto pushed = list_pushed_images(*cluster, has_store ? 2 : 60);
-    if (!pushed.ok() && !has_store) return fail("images", pushed.error());
-    if (!pushed.ok() && file_exists(flags.options().paths().pushed_images()))
+    const bool may_have_pushed = file_exists(flags.options().paths().pushed_images());
+    // A name may mean a pushed image, which hides the node's own.
+    if (!pushed.ok() && (!has_store || (may_have_pushed && verb == "remove")))
+      return fail("images", pushed.error());
+    if (!pushed.ok() && may_have_pushed)
       std::fputs("mk images: the pushed images are left out, because the server does not answer\n", stderr);
     const auto all = pushed.value_or(std::vector<runtime::PushedImage>());
     std::ranges::transform(all, std::back_inserter(listed), info_of);

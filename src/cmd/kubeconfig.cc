@@ -8,9 +8,11 @@
 #include "json_output.h"
 #include "mk/api/duration.h"
 #include "mk/api/validation.h"
+#include "mk/base/c_string.h"
 #include "mk/base/ids.h"
 #include "mk/base/ip.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys_error.h"
 #include "mk/base/terminal_text.h"
 #include "mk/cmd/verbs.h"
 #include "mk/rt/clock.h"
@@ -27,7 +29,7 @@ constexpr const char* kSystemObjects = "/api/v1/namespaces/kube-system/";
 constexpr const char* kRbac = "/apis/rbac.authorization.k8s.io/v1/";
 
 struct CredentialFlags {
-  std::string name, role = "cluster-admin", ns, ttl = "365d", address;
+  std::string name, role, ns, ttl = "365d", address;
 };
 
 Result<api::Json> post_object(const KubeconfigChoice& kubeconfig, std::string path,
@@ -144,11 +146,13 @@ Result<api::Json> issue_token(const KubeconfigChoice& kubeconfig, const Credenti
 }
 
 // The shell has created the file of a redirection with the user's umask.
-void print_private(const std::string& text) {
+Result<void> print_private(const std::string& text) {
   struct stat info {};
   if (::fstat(STDOUT_FILENO, &info) == 0 && S_ISREG(info.st_mode))
     ::fchmod(STDOUT_FILENO, info.st_mode & 0700);
-  fmt::print("{}", text);
+  if (std::fputs(c_string(text), stdout) < 0 || std::fflush(stdout) != 0)
+    return sys_error("write", "the standard output");
+  return ok();
 }
 
 Result<void> create_credential(const KubeconfigChoice& kubeconfig, const CredentialFlags& wanted,
@@ -171,12 +175,13 @@ Result<void> create_credential(const KubeconfigChoice& kubeconfig, const Credent
                     wanted.name));
   MK_TRY(secret);
   const auto token = issue_token(kubeconfig, wanted, *secret, seconds);
-  if (!token.ok()) {
-    (void)revoke_credential(kubeconfig, wanted.name);  // No token exists, and the first error says more.
-    return token.error();
+  if (token.ok()) out.token = api::str(*token, "token");
+  if (const auto printed = token.ok() ? print_private(pki::write_kubeconfig(out)) : token.error();
+      !printed.ok()) {
+    (void)revoke_credential(kubeconfig,
+                            wanted.name);  // The user has no token, and the first error says more.
+    return printed;
   }
-  out.token = api::str(*token, "token");
-  print_private(pki::write_kubeconfig(out));
   fmt::print(stderr,
              "The credential {0} has the role {1}{2} at {3} until {4}. `mk kubeconfig revoke {0}` ends it.\n",
              wanted.name, wanted.role, wanted.ns.empty() ? "" : " in namespace " + wanted.ns, out.server,
@@ -227,7 +232,9 @@ int kubeconfigs(std::vector<std::string> arguments) {
   CredentialFlags wanted;
   flags.flags()
       .text("name", wanted.name, "name of the credential (default: the user's, with a random suffix)")
-      .text("role", wanted.role, "ClusterRole of the credential, such as admin, edit or view")
+      .text("role", wanted.role,
+            "ClusterRole of the credential, such as edit or view (default: cluster-admin, or admin with "
+            "--namespace)")
       .text("namespace", wanted.ns, "give the role only in this namespace")
       .text("ttl", wanted.ttl, "time after which the credential expires, for example 8h or 30d")
       .text("address", wanted.address,
@@ -235,6 +242,12 @@ int kubeconfigs(std::vector<std::string> arguments) {
             "server's address)");
   const Invocation call = read_invocation("kubeconfig", flags, std::move(arguments));
   if (call.exit_code) return *call.exit_code;
+  if (flags.flags().is_named("namespace") && wanted.ns.empty())
+    return refuse_usage("kubeconfig", "--namespace is empty; omit it to give the role in all namespaces");
+  if (wanted.address.find("://") != std::string::npos && !wanted.address.starts_with("https://"))
+    return refuse_usage("kubeconfig", "--address must be a host, or a URL that begins with https://");
+  // In a namespace, cluster-admin could remove the labels of Pod Security.
+  if (wanted.role.empty()) wanted.role = wanted.ns.empty() ? "cluster-admin" : "admin";
   if (wanted.name.empty()) wanted.name = default_credential_name();
   if (wanted.name.size() > kNameMax || !api::check_dns1123_label(wanted.name).empty())
     return refuse_usage("kubeconfig", "--name must have at most 48 lower-case letters, digits and hyphens");

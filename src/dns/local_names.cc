@@ -16,7 +16,7 @@ const api::Key kApiService("default", "kubernetes");
 const api::Key kGatewayKey(api::kGatewayNamespace, api::kGatewayService);
 
 // The slice of a node that is not Ready may be outdated. A name without a Service has an empty key.
-std::map<std::string, api::Key> names_of_gateways(const std::vector<api::Object>& slices) {
+std::map<std::string, api::Key> names_of_gateways(const std::vector<api::Object>& slices, bool are_reserved) {
   std::set<std::string, std::less<>> ready;
   for (const api::GatewayEndpoint& each : api::gateway_endpoints(slices))
     if (each.ready) ready.insert(each.slice);
@@ -24,7 +24,8 @@ std::map<std::string, api::Key> names_of_gateways(const std::vector<api::Object>
   for (const api::Object& slice : slices) {
     if (!ready.empty() && !ready.contains(slice.name())) continue;
     for (const std::string_view entry : split(slice.annotation(api::kLocalNamesAnnotation), ',')) {
-      const auto sides = split(entry, '=');
+      if (entry.starts_with('!') != are_reserved) continue;
+      const auto sides = split(entry.substr(are_reserved ? 1 : 0), '=');
       const auto key = split(sides.size() == 2 ? sides[1] : "", '/');
       if (sides.size() == 2 && out.size() < api::kLocalNamesMax)
         out.try_emplace(std::string(sides[0]),
@@ -66,16 +67,28 @@ std::optional<IpAddress> gateway_on_link(IpFamily family, const MulticastLink& l
 }  // namespace
 
 LocalNameTable decide_local_names(const std::vector<api::Object>& gateway_slices,
-                                  std::vector<api::Object> services, std::string_view cluster_domain) {
+                                  std::vector<api::Object> services,
+                                  const std::map<std::string, api::Key>& present,
+                                  std::string_view cluster_domain) {
   const auto is_usable = [cluster_domain](const std::string& host) {
     return api::is_local_name(host) && name_from_text(host) &&
            !("." + host).ends_with("." + std::string(cluster_domain));
   };
-  LocalNameTable out{names_of_gateways(gateway_slices), {}};
+  LocalNameTable out{names_of_gateways(gateway_slices, true), {}};
+  std::map<std::string, std::set<std::string>> namespaces;  // that ask for each name
+  for (const api::Object& service : services)
+    for (const std::string& host : api::asked_local_names(service)) {
+      if (!api::may_have_local_names(service)) continue;
+      namespaces[host].emplace(service.ns());
+      if (const auto held = present.find(host); held != present.end() && held->second == service.key())
+        out.services.insert(*held);
+    }
+  out.services.merge(names_of_gateways(gateway_slices, false));
   std::ranges::stable_sort(services, {}, [](const api::Object& each) {
     return api::corev1::Service(each).metadata().creation_timestamp();
   });
   std::map<std::string, std::size_t> counts;
+  for (const auto& [host, key] : out.services) ++counts[key.ns];
   for (const api::Object& service : services)
     for (const std::string& host : api::asked_local_names(service)) {
       const auto known = out.services.find(host);
@@ -86,6 +99,8 @@ LocalNameTable decide_local_names(const std::vector<api::Object>& gateway_slices
         why = "it is no host name that ends in .local, or it lies in the cluster's domain";
       else if (known != out.services.end())
         why = known->second == service.key() ? "" : "another Service, an Ingress or a route has it";
+      else if (namespaces[host].size() > 1)
+        why = "a Service of another namespace asks for it too";
       else if (counts[std::string(service.ns())]++ >= api::kLocalNamesOfNamespaceMax ||
                out.services.size() >= api::kLocalNamesMax)
         why = "a namespace may have 32 local names, and a cluster 256";
@@ -146,7 +161,8 @@ bool LocalNames::refresh() {
   const api::Objects asking = services_.by_index(kLocalNameIndex, "");
   LocalNameTable decided;
   if (is_on())
-    decided = decide_local_names(gateway_slices(), {asking.begin(), asking.end()}, options_.cluster_domain);
+    decided =
+        decide_local_names(gateway_slices(), {asking.begin(), asking.end()}, table_, options_.cluster_domain);
   else
     for (const api::Object& each : asking)
       decided.refusals.push_back(

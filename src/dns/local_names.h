@@ -22,9 +22,13 @@ struct LocalNameTable {
   std::vector<Refusal> refusals;
 };
 
-// The gateways decide the names that they list, and the oldest Service gets any other. Pure.
+// A name goes to the owner of its reservation, else to the Service that has it in `present`, else to the
+// routes, else to the oldest Service if all that ask are of one namespace. Age does not decide between
+// namespaces, because an old Service can be given a new name. Pure.
 LocalNameTable decide_local_names(const std::vector<api::Object>& gateway_slices,
-                                  std::vector<api::Object> services, std::string_view cluster_domain);
+                                  std::vector<api::Object> services,
+                                  const std::map<std::string, api::Key>& present,
+                                  std::string_view cluster_domain);
 
 // The addresses at which a link's devices reach a Service through this node, or at the addresses of its load
 // balancer. `own` has all addresses of this machine. Pure.

@@ -23,28 +23,30 @@ api::Object service_asking(const std::string& ns, int year, const std::string& n
 
 }  // namespace
 
-TEST_CASE("a gateway decides the local names that it lists, and the oldest Service gets any other") {
+TEST_CASE("an older Service of another namespace takes no local name") {
+  using Names = std::map<std::string, api::Key>;
   const api::Object slice(api::parse_yaml("{metadata: {name: a, annotations: {mk.io/local-names: "
-                                          "'shop.local=kube-system/mk-gateway,reserved.local='}}}")
+                                          "'shop.local=kube-system/mk-gateway,!reserved.local='}}}")
                               .value());
-  const auto table = decide_local_names(
-      {slice},
-      {service_asking("late", 2026,
-                      "till.local,shop.local,reserved.local,a.cluster.local,a..local,a.example"),
-       service_asking("early", 2025, " Till.local "),
-       service_asking("inner", 2024, "till.local", "ClusterIP")},
-      "cluster.local");
-  CHECK(table.services ==
-        std::map<std::string, api::Key>{{"shop.local", api::Key("kube-system", "mk-gateway")},
-                                        {"till.local", api::Key("early", "web")}});
-  CHECK(table.refusals.size() == 7);
+  const api::Object owner = service_asking("owner", 2026, " Till.local "),
+                    inner = service_asking("inner", 2024, "till.local", "ClusterIP"),
+                    older = service_asking(
+                        "older", 2025,
+                        "till.local,shop.local,reserved.local,a.cluster.local,a..local,a.example");
+  const Names routes{{"shop.local", api::Key("kube-system", "mk-gateway")}};
+  const Names all{*routes.begin(), {"till.local", api::Key("owner", "web")}};
+  CHECK(decide_local_names({slice}, {owner, inner}, {}, "cluster.local").services == all);
+  const auto contested = decide_local_names({slice}, {owner, inner, older}, all, "cluster.local");
+  CHECK(contested.services == all);
+  CHECK(contested.refusals.size() == 7);
+  CHECK(decide_local_names({slice}, {owner, older}, {}, "cluster.local").services == routes);
 }
 
 TEST_CASE("a namespace has at most 32 local names") {
   std::string names;
   for (int i = 0; i < 1000; ++i) names += fmt::format("n{}.local,", i);
   const auto table = decide_local_names(
-      {}, {service_asking("greedy", 2025, names), service_asking("other", 2026, "till.local")},
+      {}, {service_asking("greedy", 2025, names), service_asking("other", 2026, "till.local")}, {},
       "cluster.local");
   CHECK(table.services.size() == 33);
   CHECK(table.refusals.size() == 1);

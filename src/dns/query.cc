@@ -68,13 +68,13 @@ rt::Task<std::string> Responder::finish(Query query) {
   co_return encode_answer(query);
 }
 
-// Many companies have a DNS zone such as corp.local. A tenant's name must not hide one of that zone, and one
-// with several labels not even while the zone's servers fail.
+// Many companies have a DNS zone such as corp.local, and a pod tries "pay.example.com.corp.local" first if
+// that is a search domain. A tenant's name must not answer for those, so it has one label before .local.
 void Responder::add_local_name(const Question& question, Answer& answer) const {
   if (local_names_.empty() || answer.rcode == kNoError) return;
   const std::string host = name_to_text(question.name);
   const auto found = local_names_.find(host);
-  if (found == local_names_.end() || (answer.rcode != kNxDomain && std::ranges::count(host, '.') > 1)) return;
+  if (found == local_names_.end() || std::ranges::count(host, '.') > 1) return;
   const auto service = name_from_text(found->second);
   if (!service) return;
   answer = answerer_.answer({*service, question.type, kClassIn});

@@ -50,8 +50,9 @@ std::string describe_local_hosts(const Table& table, const std::vector<HostClaim
     const auto found = table.first_claims.find(host);
     return found == table.first_claims.end() ? api::Object() : found->second;
   };
-  // The table has no owners while namespaces are not isolated. The nodes then decide between Services.
-  if (!table.first_claims.empty())
+  // Without reservations the oldest object is the first, and an old Service can be given a new name.
+  const bool is_reserved = !table.port_owners.empty();
+  if (is_reserved)
     for (const HostClaim& claim : claims)
       if (std::string& service = services[claim.host]; first_of(claim.host).uid() == claim.about.uid())
         service = claim.about.key().str();
@@ -67,7 +68,7 @@ std::string describe_local_hosts(const Table& table, const std::vector<HostClaim
   std::set<std::string> told;
   for (const auto& [turn, host] : turns) {
     if (turn < api::kLocalNamesOfNamespaceMax && entries.size() < api::kLocalNamesMax)
-      entries.push_back(host + "=" + services[host]);
+      entries.push_back((is_reserved ? "!" : "") + host + "=" + services[host]);
     else if (const api::Object first = first_of(host); first && told.emplace(first.ns()).second)
       findings.push_back(
           {first, Finding::Kind::kIgnored,

@@ -6,6 +6,7 @@
 #include <set>
 
 #include "mk/api/record.h"
+#include "mk/api/resource.h"
 #include "mk/api/views/corev1.h"
 #include "mk/base/release.h"
 #include "mk/base/strings.h"
@@ -96,6 +97,28 @@ rt::Task<Result<void>> write_name(client::Client& admin, runtime::PushedImage im
   MK_CO_TRY(co_await admin.patch(runtime::kPushedImages, api::Key("", name), "", client::PatchType::kApply,
                                  std::move(object), options));
   co_return ok();
+}
+
+rt::Task<Result<std::string>> keep_replaced(client::Client& admin, runtime::PushedImage next) {
+  constexpr std::size_t kTagDigits = 12;
+  const auto found =
+      co_await admin.get(runtime::kPushedImages, api::Key("", runtime::pushed_object_name(next.image)));
+  if (!found.ok() && !found.error().is(Reason::kNotFound)) co_return found.error();
+  runtime::PushedImage old = found.ok() ? runtime::read_pushed_image(*found).value_or(next) : next;
+  if (old.manifests == next.manifests) co_return std::string();
+  MK_CO_ASSIGN(const auto pods, co_await admin.list(api::resources::kPods, "", client::ListOptions()));
+  const auto would_lose_it = [&](const runtime::Reference& each) {
+    return runtime::is_pushed_as(old, each) && !runtime::is_pushed_as(next, each);
+  };
+  if (std::ranges::none_of(pods.items, [&](const api::Object& pod) {
+        return std::ranges::any_of(runtime::images_of_pod(pod.json()), would_lose_it);
+      }))
+    co_return std::string();
+  const std::string& digest = old.manifests.front();
+  old.image = old.image.substr(0, old.image.rfind(':')) + ":replaced-" +
+              digest.substr(digest.find(':') + 1, kTagDigits);
+  MK_CO_TRY(co_await write_name(admin, old));
+  co_return old.image;
 }
 
 Result<std::vector<std::string>> check_nodes(const std::vector<api::Object>& nodes,

@@ -12,8 +12,9 @@ namespace mk::api {
 
 // Of a Service of type LoadBalancer: the names that it asks for, with commas between them.
 inline constexpr char kLocalNameAnnotation[] = "mk.io/local-name";
-// Of a gateway's EndpointSlice: "HOST=NAMESPACE/SERVICE" for each name that its table of owners has decided,
-// with commas between them. No Service may have a name that stands as "HOST=".
+// Of a gateway's EndpointSlice: "HOST=NAMESPACE/SERVICE" for each name of its routes, with commas between
+// them. While hosts are reserved, "!HOST=NAMESPACE/SERVICE" or "!HOST=" decides a name, also against
+// Services.
 inline constexpr char kLocalNamesAnnotation[] = "mk.io/local-names";
 // Of the Service default/kubernetes: "true" makes the nodes with `--mdns auto` announce names.
 inline constexpr char kMulticastDnsAnnotation[] = "mk.io/mdns";

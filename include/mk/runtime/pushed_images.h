@@ -60,6 +60,9 @@ bool is_pushed_as(const PushedImage& image, const Reference& reference);
 // "NAME@DIGEST" of the pushed image that a pod gets; nullopt: it gets none.
 std::optional<std::string> resolve_pushed(const std::vector<PushedImage>& images, const Reference& reference);
 
+// The images that a pod's containers and volumes name.
+std::vector<Reference> images_of_pod(const api::Json& pod);
+
 // `architecture` is that of a Node's status, such as "arm64".
 bool runs_on(const std::vector<std::string>& platforms, const std::string& architecture);
 std::string platform_of_architecture(const std::string& architecture);

@@ -19,7 +19,7 @@ namespace mk::kubelet {
 namespace {
 
 constexpr auto kTellProgress = std::chrono::seconds(30);
-constexpr auto kServerPatience = std::chrono::seconds(10);
+constexpr auto kServerPatience = std::chrono::seconds(10), kServerRetry = std::chrono::seconds(30);
 
 }  // namespace
 
@@ -164,10 +164,17 @@ rt::Task<Result<std::optional<std::string>>> ImagePuller::find_pushed(std::strin
   if (!context_.options.server_urls) co_return std::optional<std::string>();
   client::ListOptions options;
   options.limit = 2 * kPushedImagesMax;  // A node does not save a list that has a limit.
-  const auto answer = co_await rt::with_timeout(context_.clock, kServerPatience,
-                                                context_.client.list(kPushedImages, "", options));
-  const auto listed = answer.value_or(Error(Reason::kTimeout, "they have not answered"));
-  if (listed.ok() || listed.error().is(Reason::kNotFound) || listed.error().is(Reason::kForbidden)) {
+  Result<client::ObjectList> listed = Error(Reason::kTimeout, "they have not answered");
+  if (context_.clock.mono() >= asks_again_at_) {
+    auto answer = co_await rt::with_timeout(context_.clock, kServerPatience,
+                                            context_.client.list(kPushedImages, "", options));
+    if (answer)
+      listed = std::move(*answer);
+    else
+      asks_again_at_ = context_.clock.mono() + kServerRetry;
+  }
+  if (listed.ok() || listed.error().is(Reason::kNotFound) ||
+      (listed.error().is(Reason::kForbidden) && !pushed_)) {
     pushed_.emplace();
     for (const api::Object& each : listed.value_or(client::ObjectList()).items)
       if (auto read = read_pushed_image(each); read.ok()) pushed_->push_back(std::move(*read));

@@ -49,6 +49,7 @@ class ImagePuller {
   PodContext& context_;
   Backoff backoff_;
   std::optional<std::vector<PushedImage>> pushed_;  // what the servers have last told this pod
+  rt::MonoTime asks_again_at_;  // after a timeout, so that the pod's other containers do not wait too
 };
 
 // The credentials of a kubernetes.io/dockerconfigjson or dockercfg Secret that fit an image's registry.

@@ -75,6 +75,7 @@ Result<std::vector<std::int64_t>> PushedBlobs::reserve(const std::vector<PushedB
     MK_TRY(check_pushed_blob(blob));
     claimed_at_[blob.digest] = now;
     verify(blob.digest, now - std::chrono::hours(1), now);  // so that a push repairs a damaged blob
+    if (blob.digest == sha256_digest("")) MK_TRY(store.put(blob.digest, ""));  // It has no piece to send.
     if (store.has(blob.digest)) {
       out.push_back(blob.size);
       continue;

@@ -64,6 +64,16 @@ std::optional<std::string> resolve_pushed(const std::vector<PushedImage>& images
   return std::nullopt;
 }
 
+std::vector<Reference> images_of_pod(const api::Json& pod) {
+  std::vector<Reference> out;
+  for (const char* field :
+       {"spec.containers", "spec.initContainers", "spec.ephemeralContainers", "spec.volumes"})
+    for (const api::Json& each : api::list(pod, field))
+      for (const std::string_view name : {api::str(each, "image"), api::str(each, "image.reference")})
+        if (auto reference = parse_reference(name); reference.ok()) out.push_back(std::move(*reference));
+  return out;
+}
+
 std::string platform_of_architecture(const std::string& architecture) {
   return "linux/" + architecture + (architecture == "arm" ? "/v7" : "");
 }

@@ -10,7 +10,7 @@ from typing import Any
 from lab import fixture
 from lab.backups import CLAIMS, BackupCase
 from lab.browser import Browser
-from lab.fixture import SEES, pod
+from lab.fixture import SEES, deployment, pod
 from lab.manual import shell
 from lab.wait import eventually
 from test_console import start_console
@@ -67,6 +67,11 @@ class Site(BackupCase):
         page.click("Apply the repair")
         page.sees("No problems found", seconds=60)
         self.assertIn("'250m'", str(cluster.api.get(orders)["spec"]))
+
+        cluster.api.create("/apis/apps/v1/namespaces/default/deployments", deployment("odd", command=["sleep 9    # advice"]))
+        command = eventually(lambda: next(each["command"] for each in cluster.doctor() if "# advice" in each["command"]), 90)
+        eventually(lambda: page.run("document.querySelector('.cure code').textContent") == command, 30, "the whole command")
+        self.assertNotIn("Dry run", page.text())  # It is a decision.
 
     def test_a_claim_is_restored_beside_the_original_and_undeleted(self) -> None:
         cluster, page = self.cluster, self.page

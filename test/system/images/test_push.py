@@ -76,14 +76,16 @@ class Push(unittest.TestCase):
         for number, (name, policy) in enumerate((("notes", "Always"), ("localhost/notes", "IfNotPresent"), ("notes", "Never"),
                                                  ("notes@" + first.digest, "Always"))):
             self.assertEqual(version_of(cluster, f"first-{number}", name, policy=policy), "one", name)
-        self.assertEqual(sent(push(cluster, second)), second.size - second.layers[0]["size"])
+        replacing = push(cluster, second)
+        self.assertEqual(sent(replacing), second.size - second.layers[0]["size"])
+        self.assertIn("by its digest, so that image stays as docker.io/library/notes:replaced-", replacing.stderr)
         self.assertEqual(sent(push(cluster, second)), 0)
         for policy in ("Always", "IfNotPresent"):
             self.assertEqual(version_of(cluster, policy.lower(), "notes", policy=policy), "two", policy)
         agent = cluster.join("later")
         self.addCleanup(agent.host.end)
         self.assertEqual(version_of(cluster, "later", "notes", agent.host.name), "two")
-        cluster.api.delete("/api/v1/namespaces/default/pods/later?gracePeriodSeconds=0")
+        self.assertEqual(version_of(cluster, "pinned", "notes@" + first.digest, agent.host.name), "one")
         cluster.mk_kubectl("delete", "node", agent.host.name)
 
     def test_a_push_hides_an_import_and_a_used_name_is_not_removed(self) -> None:
@@ -96,6 +98,11 @@ class Push(unittest.TestCase):
         self.assertRegex(shell(cluster, "mk images list").stdout, name + r" .*\(pushed\)")
         self.assertIn(f"the pod {space}/till uses it", images(cluster, "remove", name, check=False).stderr)
         cluster.mk_kubectl("delete", "pod", "till", "-n", space)
+        self.assertEqual(images(cluster, "prune", "--all", "--data-dir", cluster.data, check=False).returncode, 2)
+        cluster.server.pause()
+        refused = shell(cluster, "mk images remove " + name, check=False)
+        cluster.server.resume()
+        self.assertEqual((refused.returncode, refused.stdout), (1, ""))
         self.assertIn("removed " + name, images(cluster, "remove", name).stdout)
         self.assertNotIn(name, images(cluster, "list").stdout)
         self.assertEqual(version_of(cluster, "till", name, policy="IfNotPresent", space=space), "imported")

@@ -71,10 +71,15 @@ class LocalNames(unittest.TestCase):
         eventually(lambda: must_be_ready(cluster.pod("default", "client")), 40, "the client")
         eventually(lambda: cluster.exec("default", "client", "wget", "-qO-", "http://shop.local/cgi-bin/who"), 40, "the name")
 
+        announce(cluster, "pay.example.corp.local")  # as a pod asks with the search domain corp.local
+        self.assertEqual(eventually(lambda: ask_zeroconf(asker, "pay.example.corp.local"), 20), [own.address])
+        self.assertNotIn("10.43.", cluster.exec("default", "client", "nslookup", "pay.example.corp.local.", check=False).stdout
+                         .replace("10.43.0.10", ""))
+
         status = own.run("sh", "-c", "cat /proc/$(pgrep -x mk-mdns)/status").stdout
         self.assertRegex(status, r"(?s)Uid:\t65534.*CapEff:\t0{16}.*NoNewPrivs:\t1\nSeccomp:\t2")
         self.assertEqual([each for each in cluster.doctor() if "DNS" in each["reason"] or "Name" in each["reason"]], [])
-        shell(cluster, "kubectl delete ingress/front service/broker")
+        shell(cluster, "kubectl delete ingress/front service/broker service/named")
         eventually(lambda: not listens(own), 20, "the closed port")
         self.wait_name(client, "shop.local", "", seconds=20)
 
@@ -110,15 +115,28 @@ class LocalNames(unittest.TestCase):
 
     def test_a_tenant_gets_no_name_of_another_namespace(self) -> None:
         cluster = self.cluster("--load-balancer-pool", f"{fixture.lab.NETWORK}.240-{fixture.lab.NETWORK}.250").start()
-        shell(cluster, "kubectl create ingress front --rule 'shop.local/*=front:80'")
         client, space = Avahi(self.host("phone")), cluster.namespace()
-        self.wait_name(client, "shop.local", cluster.host.address)
-        announce(cluster, "shop.local,own.local,kubernetes.default.svc.cluster.local,shop.example", space)
+        announce(cluster, "own.local", space)  # It is older than the owners of the other names.
         path = f"/api/v1/namespaces/{space}/services/named"
         address = eventually(lambda: cluster.api.get(path)["status"]["loadBalancer"]["ingress"][0]["ip"], 30, "its address")
+        announce(cluster, "till.local")
+        shell(cluster, "kubectl create ingress front --rule 'shop.local/*=front:80'")
+        self.wait_name(client, "shop.local", cluster.host.address)
+        till = eventually(lambda: client.resolve("till.local"), 20, "the other Service's name")
+        cluster.api.patch("merge", path, {"metadata": {"annotations": {
+            "mk.io/local-name": "shop.local,till.local,own.local,kubernetes.default.svc.cluster.local,shop.example"}}})
         self.wait_name(client, "own.local", address)
-        eventually(lambda: refusals(cluster, space).count("is not announced") == 3, 30, "the events")
-        self.assertEqual(ask_zeroconf(self.host("asker"), "shop.local"), [cluster.host.address])
+        eventually(lambda: refusals(cluster, space).count("is not announced") == 4, 30, "the events")
+        asker = self.host("asker")
+        self.assertEqual([ask_zeroconf(asker, "shop.local"), ask_zeroconf(asker, "till.local")], [[cluster.host.address], [till]])
+
+        shell(cluster, "kubectl -n kube-system create configmap mk-gateway --from-literal reserve-hosts=true")
+        slices = "/apis/discovery.k8s.io/v1/namespaces/kube-system/endpointslices"
+        eventually(lambda: f"!own.local={space}/named" in str(cluster.api.get(slices)), 30, "the reservation")
+        cluster.mk_kubectl("create", "ingress", "late", "--rule", "own.local/*=front:80")
+        cluster.stop()
+        cluster.start()
+        eventually(lambda: ask_zeroconf(asker, "own.local") == [address], 40, "the reserved name after a restart")
 
     def test_an_upgraded_cluster_and_the_cis_profile_announce_nothing(self) -> None:
         cluster = self.cluster().start()

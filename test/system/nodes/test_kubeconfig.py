@@ -38,6 +38,13 @@ class Kubeconfigs(unittest.TestCase):
         self.assertEqual(laptop.kubeconfig.stat().st_mode & 0o777, 0o600)
         self.assertIn(f"https://{self.cluster.host.at(PORT)}", laptop.kubeconfig.read_text())
         self.assertEqual(laptop.shell("mk members list").stderr, "")
+        before = laptop.kubeconfig.read_text().replace("users:", "users:\n- {name: gone, user: {client-certificate: /absent}}")
+        for failing, text in ((connect, before),
+                              (merge.replace("anna", "Anna"), before), (merge.replace("anna", "bert"), "{")):
+            laptop.kubeconfig.write_text(text)
+            self.assertNotEqual(laptop.shell("set +e\n" + failing, check=False).stderr, "")
+            self.assertEqual(laptop.kubeconfig.read_text(), text)
+        laptop.kubeconfig.write_text(before)
         laptop.reach(other)
         laptop.shell(merge)
         listed = laptop.shell("mk members list")
@@ -57,11 +64,12 @@ class Kubeconfigs(unittest.TestCase):
 
     def test_a_credential_has_only_its_role_and_cannot_issue_others(self) -> None:
         space = self.cluster.namespace()
-        editor, viewer = self.issue("editor", f"--role edit --namespace {space}"), self.issue("viewer", "--role view")
+        editor, viewer = self.issue("editor", f"--namespace {space}"), self.issue("viewer", "--role view")
         eventually(lambda: self.may(editor, "create configmap a"), 20, "the aggregated role")
         self.assertEqual([self.may(editor, "get secrets -n kube-system"), self.may(viewer, "get pods -A"),
                           self.may(viewer, "get secrets -n kube-system"), self.may(viewer, "get --raw /mk/v1/site")],
                          [False, True, False, False])
+        self.assertFalse(self.may(editor, f"label namespace {space} pod-security.kubernetes.io/enforce=privileged"))
         for words in ("--name more", "list", "revoke viewer"):
             self.assertEqual(self.laptop.shell(f"mk kubeconfig {words} --kubeconfig {editor}", check=False).returncode, 1, words)
         self.assertEqual([each["name"] for each in json.loads(shell(self.cluster, "mk kubeconfig list -o json").stdout)["items"]],
@@ -72,6 +80,7 @@ class Kubeconfigs(unittest.TestCase):
         for flags, said in (("--name anna", "the credential anna exists"), ("--role admim", "there is no ClusterRole admim"),
                             ("--namespace absent --role edit", "absent"), ("--ttl 1m", "at least 10m"),
                             ("--address other.example", "does not cover other.example; start the servers with --tls-san"),
+                            ("--namespace ''", "--namespace is empty"), ("> /dev/full", "No space left"),
                             ("revoke bert", "there is no credential bert")):
             done = shell(self.cluster, "mk kubeconfig " + flags, check=False)
             self.assertEqual((done.returncode != 0, done.stdout), (True, ""), flags)
