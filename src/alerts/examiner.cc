@@ -67,6 +67,7 @@ rt::Task<Result<Examined>> run_doctor(Context& context) {
   std::vector<Server::Peer> servers = context.server.peers();
   servers.push_back({context.server.id(), ""});
   std::vector<rt::Task<>> questions;
+  questions.reserve(servers.size());
   for (Server::Peer& each : servers) questions.push_back(examine_server(context, std::move(each), machines));
   co_await rt::all(std::move(questions));
 

@@ -38,7 +38,7 @@ Result<Silence> silence_of(const api::Json& request, std::int64_t now) {
   if (seconds < 0 || seconds > kSilenceMax)
     return Error(Reason::kBadRequest, "a silence lasts for at most a year");
   out.until = now + seconds;
-  if (out.reason.empty() && out.ns.empty())
+  if (out.reason.empty() && out.ns.empty() && !api::flag(request, "all"))
     return Error(Reason::kBadRequest, "a silence needs a reason, a namespace or both");
   if (!out.reason.empty() && out.reason != kMoreFindings && !FindingReason::find(out.reason))
     return Error(Reason::kBadRequest, "no alert has the reason " + quoted_text(out.reason) +

@@ -13,7 +13,13 @@ namespace {
 constexpr std::size_t kSubjectMax = 200, kTextMax = 700, kAdviceMax = 700, kAffectsMax = 200, kKeyMax = 500;
 constexpr std::string_view kNodeSubject = "node ";
 
-// A pod's name changes when it is replaced, and its reason alternates while it crashes. Its workload stays.
+// A node chooses the reasons of its own findings.
+bool is_of_control_plane(const Finding& finding, std::string_view reason) {
+  return finding.reason == reason && !finding.about.starts_with(kNodeSubject);
+}
+
+// The name of a pod or a Job changes when it is replaced, and a pod's reason alternates while it crashes. Its
+// workload stays.
 std::string key_of_pod(const doctor::Cluster& cluster, const api::Object& pod) {
   constexpr int kOwnersMax = 2;  // a ReplicaSet and its Deployment, or a Job and its CronJob
   const api::Object* top = &pod;
@@ -27,9 +33,10 @@ std::string key_of_pod(const doctor::Cluster& cluster, const api::Object& pod) {
 
 std::string key_of(const doctor::Cluster& cluster, const Finding& finding) {
   // A server that starts without a quorum reports it about its machine, and a running one about the cluster.
-  if (finding.reason == "QuorumLost") return finding.reason;
+  if (is_of_control_plane(finding, "QuorumLost")) return finding.reason;
   const api::Object& object = cluster.find_subject(finding.about);
-  if (object && finding.about.starts_with("pod ") && finding.severity == Severity::kWarning)
+  if (object && (finding.about.starts_with("pod ") || finding.about.starts_with("job ")) &&
+      finding.severity == Severity::kWarning)
     return key_of_pod(cluster, object);
   return one_line(fmt::format("{} {} {}", to_string(finding.severity), finding.reason, finding.about),
                   kKeyMax);
@@ -101,11 +108,14 @@ Survey survey_of(const doctor::Cluster& cluster, const std::vector<Finding>& fin
   Survey out;
   out.has_objects = cluster.failure.empty();
   const bool is_outage_explained = std::ranges::any_of(findings, [](const Finding& each) {
-    return each.reason == "QuorumLost" || each.reason == "QuorumUnhealthy";
+    return is_of_control_plane(each, "QuorumLost") || is_of_control_plane(each, "QuorumUnhealthy");
   });
   for (const Finding& finding : findings) {
     add_hidden(cluster, finding, out.consequences);
-    if (finding.severity == Severity::kNote || (finding.reason == "APIUnavailable" && is_outage_explained))
+    // A Plan's cordon is a note, but pods that wait for it are an outage.
+    const bool stops_pods = finding.reason == "SchedulingDisabled" && !finding.consequences.empty();
+    if ((finding.severity == Severity::kNote && !stops_pods) ||
+        (finding.reason == "APIUnavailable" && is_outage_explained))
       continue;
     Content content = content_of(cluster, finding, output);
     // The status of a node that is not Ready is as old as its last word.

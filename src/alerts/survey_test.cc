@@ -85,3 +85,23 @@ TEST_CASE("The problem of a node has not ended while its kubelet does not answer
   CHECK(silent.silent_sources.contains(heard.causes.at(0).content.source));
   CHECK(heard.silent_sources.empty());
 }
+
+TEST_CASE("A node cannot take the alert of the quorum, and the Jobs of a CronJob have one key") {
+  const Survey claimed =
+      survey({{"node a", "QuorumLost", "it says so"}, {"cluster", "APIUnavailable", "it is"}});
+  CHECK(claimed.causes.size() == 2);
+  CHECK(claimed.causes.at(0).key != survey({{"cluster", "QuorumLost", "it is"}}).causes.at(0).key);
+
+  doctor::Cluster cluster;
+  cluster.add("cronjobs",
+              api::parse_yaml("[{metadata: {namespace: shop, name: c, uid: c}}]").value().get_array());
+  std::vector<Finding> failures;
+  for (const std::string name : {"c-1", "c-2"}) {
+    const std::string yaml =
+        "[{metadata: {namespace: shop, name: " + name + ", ownerReferences: [{controller: true, uid: c}]}}]";
+    cluster.add("jobs", api::parse_yaml(yaml).value().get_array());
+    failures.push_back({"job shop/" + name, "JobFailed", "it has failed"});
+  }
+  const Survey jobs = survey_of(cluster, failures, {}, ContainerOutput::kOmitted);
+  CHECK(jobs.causes.at(0).key == jobs.causes.at(1).key);
+}

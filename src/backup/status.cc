@@ -49,9 +49,10 @@ Advice accept_loss(const char* condition) {
   return Advice::decision({AdviceStep::on_machine(kAcceptLossCommand)}, condition);
 }
 
-// An error of a node may contain the output of a tenant's hook.
+// The output of a hook follows its exit code. It may be secret, and findings become alerts.
 std::string node_error(std::string_view error) {
   constexpr std::size_t kErrorMax = 1500;
+  error = error.substr(0, error.find(':', error.find("exit code", error.find(" hook of pod "))));
   return excerpt(replace_all(std::string(error), "\n", " "), kErrorMax);
 }
 
@@ -244,10 +245,16 @@ void Status::report(api::Seconds started, api::Seconds now) {
 
 api::Json Status::summary() const {
   api::JsonArray items;
+  const auto is_damaged = [this](const DestinationStatus& destination) {
+    return std::ranges::any_of(records, [&destination](const DestinationRecord& each) {
+      return each.address == destination.address && !describe_problems(each).empty();
+    });
+  };
   for (const DestinationStatus& each : destinations)
-    items.push_back(api::JsonObject{{"destination", each.address},
-                                    {"time", each.newest ? each.newest->time : ""},
-                                    {"failing", !(each.backup_error + each.check_error).empty()}});
+    items.push_back(
+        api::JsonObject{{"destination", each.address},
+                        {"time", each.newest ? each.newest->time : ""},
+                        {"failing", !(each.backup_error + each.check_error).empty() || is_damaged(each)}});
   return api::JsonObject{{"items", std::move(items)}};
 }
 

@@ -15,6 +15,7 @@ namespace {
 
 struct SilenceFlags {
   std::string reason, ns, duration;
+  bool covers_all = false;
 };
 
 void print_alert_line(const std::string& line) {
@@ -64,13 +65,15 @@ int test_receivers(const AdminFlags& flags, bool is_json) {
 
 // Returns the request's body, or the mistake in the command line.
 Result<std::string> silence_request(const SilenceFlags& silence, bool is_ending) {
-  if (silence.reason.empty() && silence.ns.empty())
-    return Error(Reason::kInvalid, "a silence needs --reason, --namespace or both");
+  if ((silence.reason.empty() && silence.ns.empty()) != silence.covers_all)
+    return Error(Reason::kInvalid, "a silence needs either --all, or --reason, --namespace or both");
   const std::int64_t seconds = api::parse_schema_duration(silence.duration).value_or(0) / 1'000'000'000;
   if (!is_ending && seconds <= 0)
     return Error(Reason::kInvalid, "silence needs --for with a duration, such as 2h or 7d");
-  return api::to_json(api::JsonObject{
-      {"reason", silence.reason}, {"namespace", silence.ns}, {"seconds", is_ending ? 0 : seconds}});
+  return api::to_json(api::JsonObject{{"reason", silence.reason},
+                                      {"namespace", silence.ns},
+                                      {"all", silence.covers_all},
+                                      {"seconds", is_ending ? 0 : seconds}});
 }
 
 }  // namespace
@@ -81,6 +84,7 @@ int alert(std::vector<std::string> arguments) {
   flags.flags()
       .text("reason", silence.reason, "reason of the alerts to silence, as `mk alert list` shows it")
       .text("namespace", silence.ns, "namespace whose alerts to silence")
+      .boolean("all", silence.covers_all, "silence all alerts, for example during maintenance")
       .text("for", silence.duration, "duration of the silence, for example 2h or 7d");
   const Invocation call = read_invocation("alert", flags, std::move(arguments));
   if (call.exit_code) return *call.exit_code;

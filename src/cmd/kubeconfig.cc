@@ -176,8 +176,7 @@ Result<void> create_credential(const KubeconfigChoice& kubeconfig, const Credent
   MK_TRY(secret);
   const auto token = issue_token(kubeconfig, wanted, *secret, seconds);
   if (token.ok()) out.token = api::str(*token, "token");
-  if (const auto printed = token.ok() ? print_private(pki::write_kubeconfig(out)) : token.error();
-      !printed.ok()) {
+  if (auto printed = token.ok() ? print_private(pki::write_kubeconfig(out)) : token.error(); !printed.ok()) {
     (void)revoke_credential(kubeconfig,
                             wanted.name);  // The user has no token, and the first error says more.
     return printed;

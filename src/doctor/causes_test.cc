@@ -250,3 +250,45 @@ TEST_CASE("A server's finding is read from an earlier, this and a later release"
   CHECK(later.advice.kind == Advice::Kind::kDecision);
   CHECK(doctor::finding_from_json(doctor::findings_json({later}).at(0)) == later);
 }
+
+TEST_CASE("Only a finding's output has the values of variables and the arguments of a probe", "[doctor]") {
+  const std::string failed =
+      R"(, status: {containerStatuses: [{name: c, state: {waiting: {reason: RunContainerError,
+    message: 'exec: "--password=hunter2": executable file not found'}}}]}}])";
+  const std::string running = R"(, status: {containerStatuses: [{name: c, started: true,
+    state: {running: {startedAt: '2026-01-01T00:00:00Z'}}}]}}])";
+  const auto pod = [](const std::string& fields, const std::string& status) {
+    return "pods: [{metadata: {name: p, creationTimestamp: '2026-01-01T00:00:00Z'}, spec: {containers: "
+           "[{name: c, " +
+           fields + "}]}" + status;
+  };
+  for (const std::string& objects :
+       {pod("args: ['--password=$(PW)']", failed), pod("command: ['$(PW)']", failed),
+        pod("readinessProbe: {exec: {command: [ping, -phunter2]}}", running),
+        pod("readinessProbe: {httpGet: {port: 80, path: '/?key=hunter2'}}", running)})
+    CHECK_THAT(doctor::examine(cluster_of(objects)).at(0).what, !Catch::Contains("hunter2"));
+}
+
+TEST_CASE("A container that waits without an error is reported in the end", "[doctor]") {
+  const auto findings_since = [](const std::string& time) {
+    return doctor::examine(
+               cluster_of("pods: [{metadata: {name: p, creationTimestamp: '2026-01-01T00:" + time +
+                          ":00Z'}, status: {containerStatuses: [{state: {waiting: {reason: "
+                          "ContainerCreating}}}]}}]"))
+        .size();
+  };
+  CHECK(findings_since("50") == 0);
+  CHECK(findings_since("30") == 1);
+}
+
+TEST_CASE("No pod of a StatefulSet is replaced while the new template fails", "[doctor]") {
+  const auto findings = doctor::examine(cluster_of(R"(
+statefulsets: [{metadata: {name: db, uid: s}, spec: {template: {}}, status: {updateRevision: new}}]
+pods:
+- metadata: {name: db-0, ownerReferences: [{uid: s, controller: true}]}
+  status: {containerStatuses: [{state: {waiting: {reason: CrashLoopBackOff}}}]}
+- metadata: {name: db-1, labels: {controller-revision-hash: new}, ownerReferences: [{uid: s, controller: true}]}
+  status: {containerStatuses: [{state: {waiting: {reason: ErrImageNeverPull}}}]})"));
+  REQUIRE_FALSE(findings.empty());
+  for (const Finding& each : findings) CHECK_FALSE(each.advice.is_repair());
+}

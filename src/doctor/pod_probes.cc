@@ -11,11 +11,14 @@ api::IntOrString port_of(corev1::Probe probe) {
   return probe.http_get() ? probe.http_get().port() : probe.tcp_socket().port();
 }
 
+// Arguments and queries may hold a password.
 std::string probe_text(corev1::Probe probe) {
-  if (probe.exec()) return excerpt(join(api::to_strings(probe.exec().command()), " "));
+  if (probe.exec()) return excerpt(probe.exec().command().front());
   if (probe.grpc()) return fmt::format("gRPC at port {}", probe.grpc().port());
   const auto port = port_of(probe);
-  return fmt::format("{} at port {}", probe.http_get() ? "GET " + excerpt(probe.http_get().path()) : "TCP",
+  const std::string_view path = probe.http_get().path();
+  return fmt::format("{} at port {}",
+                     probe.http_get() ? "GET " + excerpt(path.substr(0, path.find('?'))) : "TCP",
                      port.integer() ? std::to_string(*port.integer()) : std::string(port.string()));
 }
 
@@ -87,9 +90,12 @@ Explanation explain_probe(const PodCase& pod, std::string_view type, corev1::Pro
   Explanation out{fmt::format("its {} probe ({}) fails", to_lower(type), probe_text(probe)),
                   describe(pod.object)};
   // The error of a command is its output.
-  if (!error.empty() && probe.exec()) out.output = "the probe says " + quoted_text(error);
-  if (!error.empty() && !probe.exec()) out.what += ": " + quoted_text(error);
-  if (port_of(probe) && contains(to_lower(error), "refused")) add_port_facts(pod, type, probe, out);
+  const bool may_be_secret = probe.exec() || contains(probe.http_get().path(), "?");
+  if (!error.empty() && may_be_secret) out.output = "the probe says " + quoted_text(error);
+  if (!error.empty() && !may_be_secret) out.what += ": " + quoted_text(error);
+  const bool probes_pod = probe.http_get().host().empty() && probe.tcp_socket().host().empty();
+  if (port_of(probe) && probes_pod && contains(to_lower(error), "refused"))
+    add_port_facts(pod, type, probe, out);
   if (const Explanation log = quote_log(pod);
       out.advice.kind == Advice::Kind::kNextStep && !log.output.empty())
     out = {out.what + log.what, log.advice, out.output + (out.output.empty() ? "" : "; ") + log.output};

@@ -207,7 +207,8 @@ std::optional<Advice> stop_old_pods_first(const PodCase& pod, const Object& hold
   if (api::str(strategy, "type") != "RollingUpdate") return std::nullopt;
   return replace_value(pod.cluster, pod.object,
                        {{"/spec/strategy"}, strategy, api::JsonObject{{"type", "Recreate"}}},
-                       proven("sets the strategy Recreate, which stops the old pods first"));
+                       conditional("if the application may be down until a new pod works: sets the strategy "
+                                   "Recreate, which stops the old pods first"));
 }
 
 std::optional<Explanation> explain_taken_port(const PodCase& pod, const Names& nodes) {

@@ -184,17 +184,27 @@ std::optional<Explanation> explain_mount(const PodCase& pod, std::string_view me
                   describe(pod.object)});
 }
 
+// The runtime's message has the values of variables, which may be a Secret's. An option's value may be secret
+// too.
+std::optional<Explanation> explain_without_values(const PodCase& pod, std::string_view message) {
+  const auto command = pod.container().command();
+  const std::string_view program = command.empty() ? pod.container().args().front() : command.front();
+  if (command.empty() && program.starts_with('-') && contains(message, "exec: \"-"))
+    return Explanation{
+        fmt::format("its args replace the image's command, so {} is taken as the program; set command too",
+                    excerpt(program.substr(0, program.find('=')))),
+        describe(pod.object)};
+  const auto expands = [](corev1::VolumeMount mount) { return !mount.sub_path_expr().empty(); };
+  const bool has_values = contains(program, "$(") || pod.container().volume_mounts().find_if(expands);
+  if (!has_values || pod.status.state().waiting().reason() == "ContainerCreating") return std::nullopt;
+  return Explanation{"the node reports an error", describe(pod.object), "it says " + quoted_text(message)};
+}
+
 std::optional<Explanation> explain_command(const PodCase& pod, std::string_view message) {
   const auto command = pod.container().command();
   const std::string_view program = between(message, "exec: \"", "\": ");
   if (program.empty()) return std::nullopt;
   Explanation out{"", describe(pod.object)};
-  if (command.empty() && program == pod.container().args().front() && program.starts_with('-')) {
-    out.what =
-        fmt::format("its args replace the image's command, so {} is taken as the program; set command too",
-                    excerpt(program));
-    return out;
-  }
   if (command.size() == 1 && contains(command.front(), " ")) {
     out.what =
         fmt::format("its whole command {} is taken as the name of a program", quoted_text(command.front()));
@@ -222,7 +232,9 @@ std::optional<Explanation> explain_command(const PodCase& pod, std::string_view 
   const auto volume = volume_of(pod, mount);
   const std::int64_t mode = volume.config_map().default_mode().value_or(0644);
   const auto has_own_mode = [](corev1::KeyToPath item) { return item.mode().has_value(); };
-  if (!volume.config_map() || (mode & 0111) != 0 || volume.config_map().items().find_if(has_own_mode))
+  const bool is_directory = program == mount.mount_path() && mount.sub_path().empty();
+  if (!volume.config_map() || is_directory || (mode & 0111) != 0 ||
+      volume.config_map().items().find_if(has_own_mode))
     return out;
   out.what += fmt::format(", because the files of the ConfigMap {} have the mode {:04o}",
                           volume.config_map().name(), mode);
@@ -293,6 +305,7 @@ Explanation explain_no_start(const PodCase& pod, std::string_view message) {
   message = message.substr(0, kMessageMax);
   auto known = explain_references(pod, message);
   if (!known) known = explain_memory_unit(pod);
+  if (!known) known = explain_without_values(pod, message);
   if (!known) known = explain_mount(pod, message);
   if (!known) known = explain_command(pod, message);
   Explanation out = known.value_or(Explanation{quoted_text(message), describe(pod.object)});

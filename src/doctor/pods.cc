@@ -142,7 +142,13 @@ std::optional<Explanation> explain_waiting(const PodCase& pod) {
   for (const char* cause : {"FailedAttachVolume", "FailedMount", "FailedPrepareDynamicResources",
                             "FailedCreatePodSandBox", "NetworkNotReady"})
     if (message.empty()) message = pod.warnings.newest(pod.object, cause).message();
-  if (message.empty() || age_of(pod.cluster, pod.object) <= kPatience) return std::nullopt;
+  constexpr std::int64_t kPullPatience = 1200;
+  const std::int64_t age = age_of(pod.cluster, pod.object);
+  if (message.empty() && age > kPullPatience && pod.status.restart_count() == 0)
+    return Explanation{fmt::format("{} has waited{} without an error; a pull or a mount may be slow",
+                                   pod.name(), for_how_long(age)),
+                       describe(pod.object)};
+  if (message.empty() || age <= kPatience) return std::nullopt;
   return explain_no_start(pod, message);
 }
 
@@ -242,9 +248,15 @@ void add_way_out(const PodCase& pod, const Object& workload, Explanation& why) {
     if (pod.object.label("controller-revision-hash") == set.status().update_revision() ||
         set.spec().update_strategy().rolling_update().partition().value_or(0) > 0)
       return;
+    // The new template is no way out while a pod that has it fails.
+    for (const Object& other : pod.cluster.in_namespace("pods", workload.ns()))
+      if (other.label("controller-revision-hash") == set.status().update_revision() &&
+          !api::condition_holds(other.json(), "Ready"))
+        return;
     why.what += "; its StatefulSet has a newer template, but does not replace a pod that is not ready";
-    // With OnDelete the owner chooses when a pod gets the new template.
-    const bool is_manual = set.spec().update_strategy().type().text() == "OnDelete";
+    // With OnDelete the owner chooses when a pod gets the new template. A running program may be recovering.
+    const bool is_manual = set.spec().update_strategy().type().text() == "OnDelete" ||
+                           static_cast<bool>(pod.status.state().running());
     why.advice = replace_pod(
         pod.object,
         is_manual ? conditional("if this pod is due for the new template: replaces it, with the same claims")

@@ -161,7 +161,7 @@ TEST_CASE("A rollout gets the strategy Recreate only if its own old pod has the 
             containers + "}}"}
         .finding();
   };
-  CHECK(with("w", "1").advice.is_repair());
+  CHECK(with("w", "1").advice.kind == Advice::Kind::kDecision);
   CHECK_THAT(cure_of(with("w", "1")), Contains(R"({"type":"Recreate"})"));
   CHECK(with("another-deployment", "1").advice.kind == Advice::Kind::kNextStep);
   CHECK(with("w", "2").advice.kind == Advice::Kind::kNextStep);

@@ -86,7 +86,7 @@ bool still_repeats(const Cluster& cluster, corev1::Event event) {
   const std::int64_t count = count_of(event), silence = age_of(cluster, last_seen(event));
   const std::int64_t span = age_of(cluster, first_seen(event)) - silence;
   // After a burst of 25, a recorder writes one event in five minutes.
-  return count >= 3 && span >= kPatience &&
+  return count >= 3 && span >= kPatience && silence >= -10 * kPatience &&
          silence <= std::max(2 * span / (count - 1), count >= 20 ? 6 * kPatience : kPatience);
 }
 

@@ -43,6 +43,7 @@ TEST_CASE("One download and a daily cycle with room to spare give no forecast") 
 TEST_CASE("A disk at rest changes no record") {
   Ledger ledger("a");
   for (int hour = 0; hour < 100; ++hour)
-    record_disk(ledger, "node a", {100 * kPercent, 50 * kPercent - hour % 7 * 4096}, hour * kHour);
+    record_disk(ledger, "node a", {100 * kPercent, 50 * kPercent - hour % 7 * std::int64_t{4096}},
+                hour * kHour);
   CHECK(ledger.changes() == 1);
 }

@@ -11,6 +11,11 @@ namespace {
 constexpr const char* kAllNamespaces = "namespaces";
 constexpr std::int64_t kPauseMax = 5 * kMinute, kRetryAfterMax = kDay;
 
+// Warnings must not use up the messages that a critical alert needs.
+std::string account_of(const std::string& scope, const Content& content) {
+  return content.is_critical ? "critical " + scope : scope;
+}
+
 std::optional<Notice::Kind> news_of(const Alert& alert, const Receipt* receipt, bool is_silenced) {
   const Phase told = receipt == nullptr ? Phase::kPending : receipt->told;
   if (told == Phase::kFiring)
@@ -56,8 +61,9 @@ std::vector<Notice> Outbox::due(const Ledger& ledger, Moment now) const {
     const bool is_silenced = ledger.is_silenced(content, now.wall);
     const auto kind = news_of(alert, receipt, is_silenced);
     if (!kind) continue;
-    const bool is_allowed = allows(content.scope(), kOfScope, now) &&
-                            (content.ns.empty() || allows(kAllNamespaces, kOfNamespaces, now));
+    const bool is_allowed =
+        allows(account_of(content.scope(), content), kOfScope, now) &&
+        (content.ns.empty() || allows(account_of(kAllNamespaces, content), kOfNamespaces, now));
     if (*kind != Notice::Kind::kUnchanged ? is_allowed : needs_repeats_) {
       out.push_back({*kind, alert});
     } else if (*kind == Notice::Kind::kUnchanged && is_allowed && content.is_critical && !is_silenced) {
@@ -74,22 +80,20 @@ std::vector<Notice> Outbox::due(const Ledger& ledger, Moment now) const {
 
 void Outbox::accepted(Ledger& ledger, const std::vector<Notice>& message, Moment now) {
   failures_ = 0;
-  std::set<std::string> scopes;
-  bool has_namespace = false;
+  std::map<std::string, Pace> accounts;
   for (const Notice& notice : message) {
     const auto found = ledger.all<Alert>().find(notice.alert.key);
     if (notice.kind == Notice::Kind::kUnchanged || found == ledger.all<Alert>().end()) continue;
     Alert alert = found->second;
     std::erase_if(alert.receipts, [this](const Receipt& each) { return each.receiver == receiver_; });
     alert.receipts.push_back({receiver_, notice.is_over() ? Phase::kResolved : Phase::kFiring, now.wall});
-    scopes.insert(alert.content.scope());
-    has_namespace |= !alert.content.ns.empty();
+    const Content& content = alert.content;
+    if (!content.scope().empty()) accounts[account_of(content.scope(), content)] = kOfScope;
+    if (!content.ns.empty()) accounts[account_of(kAllNamespaces, content)] = kOfNamespaces;
     ledger.put(std::move(alert), now.wall);
   }
   std::erase_if(paid_off_at_, [now](const auto& each) { return each.second <= now.steady; });
-  for (const std::string& scope : scopes)
-    if (!scope.empty()) charge(scope, kOfScope, now);
-  if (has_namespace) charge(kAllNamespaces, kOfNamespaces, now);
+  for (const auto& [account, pace] : accounts) charge(account, pace, now);
 }
 
 void Outbox::failed(std::int64_t retry_after, Moment now) {

@@ -30,7 +30,8 @@ struct Moment {
 class Outbox {
  public:
   // A namespace or a node may cause a burst of messages, and then one in each interval. The second limit
-  // keeps all namespaces together far below the 250 messages a day that ntfy.sh accepts.
+  // keeps all namespaces together, with their warnings and their critical alerts, below the 250 messages a
+  // day that ntfy.sh accepts.
   struct Pace {
     int burst;
     std::int64_t interval;

@@ -33,7 +33,7 @@ struct Site {
   int restarts = 0;
 
   // Returns the messages that the owner gets.
-  std::vector<Message> run(std::int64_t minutes, const Survey& survey = {}) {
+  std::vector<Message> run(int minutes, const Survey& survey = {}) {
     std::vector<Message> out;
     for (; minutes > 0; --minutes) {
       now = {now.wall + kMinute, now.steady + kMinute};
@@ -328,4 +328,13 @@ TEST_CASE("Seeded faults, restarts, handovers and outages of the line lose and r
   world.skip(2 * kDay);
   for (int minute = 0; minute < 60; ++minute) world.step(true);
   CHECK(world.is_forgotten());
+}
+
+TEST_CASE("Warnings that have used up a namespace's messages do not delay its critical alert") {
+  Site site;
+  for (int i = 0; i < 4; ++i) {
+    site.run(6, with({finding("Warning" + std::to_string(i), "shop")}));
+    site.run(4);
+  }
+  CHECK(site.run(6, with({finding("ClaimLost", "shop", true)})).size() == 1);
 }

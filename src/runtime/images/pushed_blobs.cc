@@ -117,7 +117,7 @@ Result<void> PushedBlobs::append(const PushedBlob& blob, std::int64_t offset, st
     writers_[blob.digest] = std::move(writer);
     return fits ? ok() : Error(Reason::kConflict, "the server has another part of the blob");
   }
-  const auto committed = writer->commit();
+  auto committed = writer->commit();
   const bool was_resumed = resumed_.erase(blob.digest) > 0;
   if (const auto claim = claimed_at_.find(blob.digest); committed.ok() && claim != claimed_at_.end())
     verified_at_[blob.digest] = claim->second;

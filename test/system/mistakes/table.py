@@ -115,7 +115,7 @@ SCHEDULING = [
         {"labelSelector": {"matchLabels": {"app": "web"}}, "topologyKey": "kubernetes.io/hostname"}]}}})], "podAntiAffinity"),
     Mistake("host-port", [web(replicas=2, ports=[{"containerPort": 8080, "hostPort": 8099}])], "hostPort 8099 .*host-port/web"),
     Mistake("own-host-port", [web(ports=[{"containerPort": 8080, "hostPort": 8098}])], "hostPort 8098 .*own-host-port/web",
-            repair=True, then=[ROLLED_OUT, "set env deployment/web A=b"]),
+            decision=True, then=[ROLLED_OUT, "set env deployment/web A=b"]),
     Mistake("taint", [web(spec={"nodeSelector": RESERVED})], "taint pool=reserved:NoSchedule", decision=True),
     Mistake("scheduler-name", [web(spec={"schedulerName": "volcano"})], "scheduler volcano", decision=True),
     Mistake("node-name", [web(spec={"nodeName": "staging"})], "node staging does not exist"),

@@ -233,8 +233,11 @@ class Outages(WithInbox):
         site.start()
         site.deploy(space, deployment("front"))
         site.pass_minutes(9)
-        self.assertEqual(self.inbox.requests, [])
+        self.assertEqual(site.alert("silence", "--all", "--for", "2h").returncode, 0)
         self.assertEqual(site.alert("unsilence", "--namespace", space).returncode, 0)
+        site.pass_minutes(9)
+        self.assertEqual(self.inbox.requests, [])
+        self.assertEqual(site.alert("unsilence", "--all").returncode, 0)
         site.pass_minutes(6)
         self.assertEqual(self.inbox.news(HOOK), [["firing Unschedulable"]])
 

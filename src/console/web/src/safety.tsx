@@ -10,17 +10,19 @@ import { usePolled } from './poll';
 import { BackUpNow } from './recovery';
 import { claimLink, hasTwoCurrentCopies, isMirrored, lastBackup } from './volumes';
 
-/** Why the newest backup lacks the volume; undefined if it has it. `isOn` is undefined if the user may not know. */
-function whyNotSaved(volume: Thing, isOn: boolean | undefined): string | undefined {
-  if (isOn === false) return 'backups are off';
-  return volume.metadata.annotations?.['mk.io/not-saved'] ?? (lastBackup(volume) ? undefined : 'no backup has been made of it');
+/** Why the newest backup lacks the volume; undefined if it has it. `places` is undefined if the user may not know. */
+function whyNotSaved(volume: Thing, places: Destination[] | undefined): string | undefined {
+  if (places?.length === 0) return 'backups are off';
+  const time = lastBackup(volume);
+  if (time && places?.every((each) => !each.time)) return 'its backup is gone';
+  return volume.metadata.annotations?.['mk.io/not-saved'] ?? (time ? undefined : 'no backup has been made of it');
 }
 
 function newestBackup({ destination, time, failing }: Destination): JSX.Element {
   return (
     <div key={destination} class={failing || !time ? 'bad' : ''}>
       {ago(time) ?? 'none'} <small>in {destination}</small>
-      {failing ? '; the last attempt failed' : ''}
+      {failing ? '; it has a problem, see the findings' : ''}
     </div>
   );
 }
@@ -31,17 +33,17 @@ export function DataSafety(): JSX.Element {
   const feed = useObjects('/api/v1/persistentvolumes');
   const isOn = backups.value && backups.value.length > 0;
   const bound = objects(feed).filter(({ status }) => status?.phase === 'Bound');
-  const saved = bound.filter((volume) => !whyNotSaved(volume, isOn));
+  const saved = bound.filter((volume) => !whyNotSaved(volume, backups.value));
   const oldest = saved.map(lastBackup).sort()[0];
   const mirrors = bound.filter(isMirrored);
   const whole = mirrors.filter(hasTwoCurrentCopies);
   const [unsaved, more] = usePaged(
-    bound.filter((volume) => whyNotSaved(volume, isOn)),
+    bound.filter((volume) => whyNotSaved(volume, backups.value)),
     5,
   );
   const rows = unsaved.map((volume) => [
     claimLink(volume),
-    whyNotSaved(volume, isOn),
+    whyNotSaved(volume, backups.value),
     hasTwoCurrentCopies(volume) ? 'a mirror, which also copies mistakes' : <span class="bad">nothing</span>,
   ]);
   return (
