@@ -274,7 +274,7 @@ int fail_at(const std::string& data_dir, const Error& error) {
 int images(std::vector<std::string> arguments) {
   AdminFlags flags;
   std::string name;
-  flags.flags().text("name", name, "name for an image that has none, or a further name");
+  flags.flags().text("name", name, "name for the image, instead of those in the archive");
   ImageRemovalRequest removal;
   flags.flags().boolean("all", removal.includes_imported,
                         "with prune: also remove imported images, which may be in no registry");
@@ -293,8 +293,12 @@ int images(std::vector<std::string> arguments) {
     // The node's own images must not wait for a server that is stopped or has no quorum.
     const auto pushed = list_pushed_images(*cluster, has_store ? 2 : 60);
     const bool may_have_pushed = file_exists(flags.options().paths().pushed_images());
+    const auto is_id = [](const std::string& word) {
+      return word.starts_with("sha256:") || word.find_first_not_of("0123456789abcdef") == std::string::npos;
+    };
     // A name may mean a pushed image, which hides the node's own.
-    if (!pushed.ok() && (!has_store || (may_have_pushed && verb == "remove")))
+    if (!pushed.ok() &&
+        (!has_store || (may_have_pushed && verb == "remove" && !std::ranges::all_of(removal.words, is_id))))
       return fail("images", pushed.error());
     if (!pushed.ok() && may_have_pushed)
       std::fputs("mk images: the pushed images are left out, because the server does not answer\n", stderr);

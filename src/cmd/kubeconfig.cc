@@ -2,6 +2,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstdlib>
 
 #include "admin.h"
@@ -47,15 +48,26 @@ std::string bindings_path(std::string_view ns) {
          (ns.empty() ? "clusterrolebindings" : fmt::format("namespaces/{}/rolebindings", url_encode(ns)));
 }
 
-// After a restore these may be left without their Secret, and would give a new credential the old role.
-Result<void> delete_bindings(const KubeconfigChoice& kubeconfig, const std::string& name) {
+// A binding that a restore has left, or that was added by hand, would give a new credential of that name its
+// role.
+Result<void> delete_bindings(const KubeconfigChoice& kubeconfig, const std::string& name,
+                             bool refuses_others) {
+  const auto is_account = [account = kCredentialPrefix + name](const api::Json& subject) {
+    return api::str(subject, "name") == account && api::str(subject, "namespace") == "kube-system";
+  };
   for (const char* resource : {"clusterrolebindings", "rolebindings"}) {
-    const std::string path =
-        fmt::format("{}{}?labelSelector={}%3D{}", kRbac, resource, kCredentialLabel, name);
-    MK_ASSIGN(const api::Json found, ask_server(kubeconfig, Question{"GET", path}));
-    for (const api::Json& each : api::list(found, "items"))
-      MK_TRY(delete_if_present(kubeconfig, bindings_path(api::str(each, "metadata.namespace")) + "/" +
-                                               url_encode(api::str(each, "metadata.name"))));
+    MK_ASSIGN(const api::Json found, ask_server(kubeconfig, Question{"GET", std::string(kRbac) + resource}));
+    for (const api::Json& each : api::list(found, "items")) {
+      const api::Object binding(each);
+      if (binding.label(kCredentialLabel) == name)
+        MK_TRY(delete_if_present(kubeconfig, bindings_path(binding.ns()) + "/" + url_encode(binding.name())));
+      else if (refuses_others && std::ranges::any_of(api::list(each, "subjects"), is_account))
+        return Error(
+            Reason::kConflict,
+            fmt::format(
+                "the binding {} gives the name {} a further role; delete it, or choose another --name",
+                binding.key().str(), name));
+    }
   }
   return ok();
 }
@@ -68,7 +80,7 @@ Result<void> revoke_credential(const KubeconfigChoice& kubeconfig, const std::st
   if (!deleted.ok() && deleted.error().is(Reason::kNotFound))
     return Error(Reason::kNotFound, "there is no credential " + name + "; `mk kubeconfig list` shows them");
   MK_TRY(deleted);
-  const auto unbound = delete_bindings(kubeconfig, name);
+  const auto unbound = delete_bindings(kubeconfig, name, false);
   return unbound.ok() || unbound.error().is(Reason::kUnauthorized) ? ok() : unbound;
 }
 
@@ -123,7 +135,7 @@ Result<api::Json> issue_token(const KubeconfigChoice& kubeconfig, const Credenti
                               {"name", object},
                               {"uid", api::text(api::str(secret, "metadata.uid"))}};
   api::JsonObject metadata{{"name", object}, {"labels", api::JsonObject{{kCredentialLabel, wanted.name}}}};
-  MK_TRY(delete_bindings(kubeconfig, wanted.name));
+  MK_TRY(delete_bindings(kubeconfig, wanted.name, true));
   MK_TRY(delete_if_present(kubeconfig, kSystemObjects + ("serviceaccounts/" + object)));
   const api::JsonObject account{{"kind", "ServiceAccount"}, {"namespace", "kube-system"}, {"name", object}};
   MK_TRY(post_object(kubeconfig, bindings_path(wanted.ns),
@@ -241,8 +253,10 @@ int kubeconfigs(std::vector<std::string> arguments) {
             "server's address)");
   const Invocation call = read_invocation("kubeconfig", flags, std::move(arguments));
   if (call.exit_code) return *call.exit_code;
-  if (flags.flags().is_named("namespace") && wanted.ns.empty())
-    return refuse_usage("kubeconfig", "--namespace is empty; omit it to give the role in all namespaces");
+  // An unset variable of a script must not widen the credential.
+  if ((flags.flags().is_named("namespace") && wanted.ns.empty()) ||
+      (flags.flags().is_named("role") && wanted.role.empty()))
+    return refuse_usage("kubeconfig", "--role or --namespace is empty");
   if (wanted.address.find("://") != std::string::npos && !wanted.address.starts_with("https://"))
     return refuse_usage("kubeconfig", "--address must be a host, or a URL that begins with https://");
   // In a namespace, cluster-admin could remove the labels of Pod Security.

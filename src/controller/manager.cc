@@ -11,6 +11,7 @@
 #include "deployment/deployment_controller.h"
 #include "disruption/disruption_controller.h"
 #include "dnsendpoints/dns_endpoints_controller.h"
+#include "dnsendpoints/local_names_controller.h"
 #include "dnsendpoints/node_hosts_controller.h"
 #include "endpointslice/endpointslice_controller.h"
 #include "endpointslicemirroring/endpointslicemirroring_controller.h"
@@ -74,6 +75,7 @@ class ManagerImpl : public Manager {
     add<EndpointSliceMirroringController>();
     add<DnsEndpointsController>();
     add<NodeHostsController>();
+    add<LocalNamesController>();
     add<ClusterRoleAggregationController>();
     add<ServiceCidrsController>();
     add<LoadBalancerController>();

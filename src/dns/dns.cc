@@ -33,12 +33,7 @@ class DnsImpl : public Dns {
         clock_(clock),
         options_(std::move(options)),
         feed_(client, clock, random, [this] { changed_.notify_all(); }),
-        local_names_(
-            feed_.services(), feed_.slices(), options_,
-            [this](const api::Object& about, const char* reason, std::string message) {
-              feed_.files().warn(about, reason, std::move(message));
-            },
-            [this] { changed_.notify_all(); }),
+        local_names_(feed_, options_, [this] { changed_.notify_all(); }),
         announcer_(loop, clock, local_names_, options_.local_names),
         group_(loop.executor()) {}
 

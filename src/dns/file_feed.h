@@ -19,6 +19,7 @@ class FileFeed {
   void rewind() { custom_changed_ = nodes_changed_ = true; }
   bool has_updates() const { return custom_changed_ || nodes_changed_; }
   std::string take_updates();
+  client::Informer& node_hosts() { return nodes_; }
   void warn(const api::Object& about, const char* reason, std::string message);  // as an event of cluster DNS
 
  private:

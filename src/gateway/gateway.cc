@@ -19,7 +19,6 @@
 #include "mk/api/any_object.h"
 #include "mk/api/editors/networkingv1.h"
 #include "mk/api/endpoints.h"
-#include "mk/api/local_names.h"
 #include "mk/api/resource.h"
 #include "mk/base/assert.h"
 #include "mk/base/log.h"
@@ -66,7 +65,7 @@ constexpr Kind kKinds[] = {{"GatewayClass", "gatewayclasses"},
                            {"ListenerSet", "listenersets", "v1", false, false},
                            {"BackendTLSPolicy", "backendtlspolicies", "v1", false, false},
                            {"ReferenceGrant", "referencegrants", "v1beta1", true, false}};
-const std::string kByService = "service", kByLocalName = "local name";
+const std::string kByService = "service";
 const api::Key kOwnService(api::kGatewayNamespace, api::kGatewayService);
 constexpr rt::Duration kTogether = std::chrono::milliseconds(100);  // changes that make one table
 constexpr rt::Duration kFirstRetry = std::chrono::seconds(1), kLastRetry = std::chrono::minutes(1);
@@ -81,10 +80,6 @@ bool any_has_address(const api::Objects& ingresses) {
   for (const Object& each : ingresses)
     if (!networkingv1::Ingress(each).status().load_balancer().ingress().empty()) return true;
   return false;
-}
-
-bool asks_for_local_name(const Object& service) {
-  return service && !service.annotation(api::kLocalNameAnnotation).empty();
 }
 
 class GatewayImpl final : public Gateway {
@@ -121,10 +116,9 @@ class GatewayImpl final : public Gateway {
     services_ = referenced(Referenced::kService, api::resources::kServices, {});
     services_->on_change([this](const Object& before, const Object& after) {
       if ((after ? after : before).key() == kOwnService || is_gateway_service(before) ||
-          is_gateway_service(after) || asks_for_local_name(before) || asks_for_local_name(after))
+          is_gateway_service(after))
         change();
     });
-    services_->add_index(kByLocalName, api::local_name_index);
     slices_ = std::make_unique<client::Informer>(client, clock, random, api::resources::kEndpointSlices, "",
                                                  client::ListOptions());
     slices_->on_change([this](const Object& before, const Object& after) {
@@ -383,14 +377,12 @@ rt::Task<> GatewayImpl::follow() {
     std::vector<Finding> findings;
     ObjectsByKind judged = judge(std::move(gateways), world, table, findings);
     const bool is_open = led.ok() && front_.is_running();
-    const std::vector<HostClaim> local_claims = local_claims_of(services_->by_index(kByLocalName, ""));
-    table.claims.insert(table.claims.end(), local_claims.begin(), local_claims.end());
     if (is_open && !co_await sources_.add_to(table, ingresses, classes_->all(), world, facts(), findings)) {
       changed_ = true;
       continue;
     }
     local_findings_.clear();
-    registration_.set_local_hosts(describe_local_hosts(table, local_claims, local_findings_));
+    registration_.set_local_hosts(describe_local_hosts(table, local_findings_));
     std::vector<OwnAddress> own_addresses = std::move(table.own_addresses);
     if (is_open) led = co_await lead(std::move(table));
     if (taken != taken_) {

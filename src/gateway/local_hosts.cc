@@ -11,15 +11,14 @@ namespace mk::gateway {
 namespace {
 
 // A route of a Gateway with an address of its own is reached through that Gateway's Service.
-std::string service_of_route(const Table& table, const Route& route) {
+api::Key service_of_route(const Table& table, const Route& route) {
   for (const OwnAddress& own : table.own_addresses)
-    if (!route.ports.empty() && own.ports.contains(route.ports.front()))
-      return service_key_of(own.gateway).str();
-  return api::Key(api::kGatewayNamespace, api::kGatewayService).str();
+    if (!route.ports.empty() && own.ports.contains(route.ports.front())) return service_key_of(own.gateway);
+  return {api::kGatewayNamespace, api::kGatewayService};
 }
 
-std::map<std::string, std::string> services_of_local_hosts(const Table& table) {
-  std::map<std::string, std::string> out;
+api::LocalNameMap services_of_local_hosts(const Table& table) {
+  api::LocalNameMap out;
   for (const auto* routes : {&table.routes, &table.ranked, &table.tunnels})
     for (const Route& route : *routes)
       for (const std::string& host : route.rule ? route.rule->hosts() : std::vector{route.host})
@@ -31,31 +30,12 @@ std::map<std::string, std::string> services_of_local_hosts(const Table& table) {
 
 }  // namespace
 
-std::vector<HostClaim> local_claims_of(const api::Objects& services) {
-  std::vector<HostClaim> out;
-  std::map<std::string, std::size_t> counts;
-  for (const api::Object& service : services)
-    for (std::string& host : api::asked_local_names(service))
-      if (const std::string ns(service.ns()); api::is_local_name(host) &&
-                                              api::may_have_local_names(service) &&
-                                              counts[ns]++ < api::kLocalNamesOfNamespaceMax)
-        out.push_back({service, ns, std::move(host)});
-  return out;
-}
-
-std::string describe_local_hosts(const Table& table, const std::vector<HostClaim>& claims,
-                                 std::vector<Finding>& findings) {
-  std::map<std::string, std::string> services = services_of_local_hosts(table);
+std::string describe_local_hosts(const Table& table, std::vector<Finding>& findings) {
+  api::LocalNameMap services = services_of_local_hosts(table), out;
   const auto first_of = [&table](const std::string& host) {
     const auto found = table.first_claims.find(host);
     return found == table.first_claims.end() ? api::Object() : found->second;
   };
-  // Without reservations the oldest object is the first, and an old Service can be given a new name.
-  const bool is_reserved = !table.port_owners.empty();
-  if (is_reserved)
-    for (const HostClaim& claim : claims)
-      if (std::string& service = services[claim.host]; first_of(claim.host).uid() == claim.about.uid())
-        service = claim.about.key().str();
   // The namespaces take turns, so that one cannot crowd out the others.
   std::map<std::string, std::size_t> counts;
   std::vector<std::pair<std::size_t, std::string>> turns;
@@ -64,11 +44,10 @@ std::string describe_local_hosts(const Table& table, const std::vector<HostClaim
     turns.emplace_back(first ? counts[std::string(first.ns())]++ : 0, host);
   }
   std::ranges::sort(turns);
-  std::vector<std::string> entries;
   std::set<std::string> told;
   for (const auto& [turn, host] : turns) {
-    if (turn < api::kLocalNamesOfNamespaceMax && entries.size() < api::kLocalNamesMax)
-      entries.push_back((is_reserved ? "!" : "") + host + "=" + services[host]);
+    if (turn < api::kLocalNamesOfNamespaceMax && out.size() < api::kLocalNamesMax)
+      out[host] = services[host];
     else if (const api::Object first = first_of(host); first && told.emplace(first.ns()).second)
       findings.push_back(
           {first, Finding::Kind::kIgnored,
@@ -76,7 +55,7 @@ std::string describe_local_hosts(const Table& table, const std::vector<HostClaim
                " is not announced, because a namespace may have 32 local names and a cluster 256",
            "LimitExceeded"});
   }
-  return join(entries, ",");
+  return api::local_names_text(out);
 }
 
 }  // namespace mk::gateway

@@ -1,10 +1,12 @@
 #pragma once
 
+#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include "mk/api/views/corev1.h"
+#include "mk/api/object.h"
+#include "mk/api/types.h"
 #include "mk/base/strings.h"
 
 // The names that nodes announce by multicast DNS.
@@ -12,10 +14,10 @@ namespace mk::api {
 
 // Of a Service of type LoadBalancer: the names that it asks for, with commas between them.
 inline constexpr char kLocalNameAnnotation[] = "mk.io/local-name";
-// Of a gateway's EndpointSlice: "HOST=NAMESPACE/SERVICE" for each name of its routes, with commas between
-// them. While hosts are reserved, "!HOST=NAMESPACE/SERVICE" or "!HOST=" decides a name, also against
-// Services.
+// Of a gateway's EndpointSlice: the names of its routes, as local_names_text() writes them.
 inline constexpr char kLocalNamesAnnotation[] = "mk.io/local-names";
+// Of the ConfigMap kube-system/mk-node-hosts: the names that the nodes announce, in the same form.
+inline constexpr char kLocalNamesKey[] = "LocalNames";
 // Of the Service default/kubernetes: "true" makes the nodes with `--mdns auto` announce names.
 inline constexpr char kMulticastDnsAnnotation[] = "mk.io/mdns";
 
@@ -34,13 +36,29 @@ inline std::vector<std::string> asked_local_names(const Object& service) {
   return out;
 }
 
-inline bool may_have_local_names(const Object& service) {
-  return corev1::Service(service).spec().type() == corev1::ServiceType::kLoadBalancer;
+inline bool asks_for_local_names(const Object& service) {
+  return service && !service.annotation(kLocalNameAnnotation).empty();
 }
 
-// For an informer of Services: the value "" lists those that ask for a name.
-inline std::vector<std::string> local_name_index(const Object& service) {
-  return std::vector<std::string>(service.annotation(kLocalNameAnnotation).empty() ? 0 : 1);
+// The Service that each name leads to. The gateway's Service stands for Ingresses and routes.
+using LocalNameMap = std::map<std::string, Key>;
+
+// "HOST=NAMESPACE/SERVICE" for each name, with commas between them.
+inline std::string local_names_text(const LocalNameMap& names) {
+  std::string out;
+  for (const auto& [host, service] : names) out += (out.empty() ? "" : ",") + host + "=" + service.str();
+  return out;
+}
+
+inline LocalNameMap parse_local_names(std::string_view text) {
+  LocalNameMap out;
+  for (const std::string_view entry : split(text, ',')) {
+    const auto sides = split(entry, '=');
+    const auto key = split(sides.size() == 2 ? sides[1] : "", '/');
+    if (key.size() == 2 && is_local_name(sides[0]) && out.size() < kLocalNamesMax)
+      out.try_emplace(std::string(sides[0]), std::string(key[0]), std::string(key[1]));
+  }
+  return out;
 }
 
 }  // namespace mk::api

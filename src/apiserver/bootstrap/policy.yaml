@@ -347,6 +347,10 @@ controllers:
   dns-endpoints-controller:
     - {apiGroups: [""], resources: [nodes, services], verbs: [get, list, watch]}
     - {apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [create, delete, get, list, update, watch]}
+  local-names-controller:
+    - {apiGroups: ["", events.k8s.io], resources: [events], verbs: [create, patch, update]}
+    - {apiGroups: [""], resources: [services], verbs: [list, watch]}
+    - {apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [list, watch]}
   endpointslice-controller:
     - {apiGroups: [""], resources: [nodes, pods, services], verbs: [get, list, watch]}
     - {apiGroups: [""], resources: [services/finalizers], verbs: [update]}
@@ -592,7 +596,7 @@ bindings:
     system::extension-apiserver-authentication-reader: {role: extension-apiserver-authentication-reader, users: [system:kube-controller-manager, system:kube-scheduler]}
     system:controller:bootstrap-signer: {role: system:controller:bootstrap-signer, serviceAccounts: [kube-system/bootstrap-signer]}
     mk:cluster-dns: {role: mk:cluster-dns, users: [system:kube-proxy], groups: [system:nodes]}
-    mk:node-hosts-controller: {role: mk:node-hosts-controller, serviceAccounts: [kube-system/node-hosts-controller]}
+    mk:node-hosts-controller: {role: mk:node-hosts-controller, serviceAccounts: [kube-system/node-hosts-controller, kube-system/local-names-controller]}
     system:controller:token-cleaner: {role: system:controller:token-cleaner, serviceAccounts: [kube-system/token-cleaner]}
     system:controller:cloud-provider: {role: system:controller:cloud-provider, serviceAccounts: [kube-system/cloud-provider]}
     system::leader-locking-kube-controller-manager: {role: system::leader-locking-kube-controller-manager, users: [system:kube-controller-manager], serviceAccounts: [kube-system/kube-controller-manager]}

@@ -214,7 +214,7 @@ struct Table {
   std::map<std::string, std::string> aliases;
   // By host, written as in a Route: only these tenants and the operator serve it on ports 80 and 443.
   std::map<std::string, TenantOrder> tenants;
-  std::vector<HostClaim> claims;  // of the Gateway API and of Services. Only the server has them.
+  std::vector<HostClaim> claims;                    // of the Gateway API. Only the server has them.
   std::map<std::string, api::Object> first_claims;  // of the hosts below .local; as `claims`
   std::vector<std::string> port_owners;  // the trusted namespaces, if hosts are reserved; as `claims`
   std::vector<Certificate> certificates;

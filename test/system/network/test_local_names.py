@@ -130,13 +130,11 @@ class LocalNames(unittest.TestCase):
         asker = self.host("asker")
         self.assertEqual([ask_zeroconf(asker, "shop.local"), ask_zeroconf(asker, "till.local")], [[cluster.host.address], [till]])
 
-        shell(cluster, "kubectl -n kube-system create configmap mk-gateway --from-literal reserve-hosts=true")
-        slices = "/apis/discovery.k8s.io/v1/namespaces/kube-system/endpointslices"
-        eventually(lambda: f"!own.local={space}/named" in str(cluster.api.get(slices)), 30, "the reservation")
-        cluster.mk_kubectl("create", "ingress", "late", "--rule", "own.local/*=front:80")
+        cluster.mk_kubectl("create", "ingress", "late", "-n", space, "--rule", "till.local/*=front:80")
+        eventually(lambda: "till.local" in refusals(cluster, "kube-system"), 30, "the event of the routes")
         cluster.stop()
         cluster.start()
-        eventually(lambda: ask_zeroconf(asker, "own.local") == [address], 40, "the reserved name after a restart")
+        self.assertEqual(eventually(lambda: ask_zeroconf(asker, "till.local"), 40, "the name after a restart"), [till])
 
     def test_an_upgraded_cluster_and_the_cis_profile_announce_nothing(self) -> None:
         cluster = self.cluster().start()
