@@ -35,7 +35,7 @@ std::string key_of(const doctor::Cluster& cluster, const Finding& finding) {
   // A server that starts without a quorum reports it about its machine, and a running one about the cluster.
   if (is_of_control_plane(finding, "QuorumLost")) return finding.reason;
   const api::Object& object = cluster.find_subject(finding.about);
-  if (object && (finding.about.starts_with("pod ") || finding.about.starts_with("job ")) &&
+  if (object && (finding.about.starts_with("pod ") || finding.reason == "JobFailed") &&
       finding.severity == Severity::kWarning)
     return key_of_pod(cluster, object);
   return one_line(fmt::format("{} {} {}", to_string(finding.severity), finding.reason, finding.about),
@@ -83,7 +83,11 @@ Content content_of(const doctor::Cluster& cluster, const Finding& finding, Conta
   out.text =
       one_line(shown.reason == finding.reason ? shown.what : shown.reason + ": " + shown.what, kTextMax);
   out.advice = advice_text(finding, shown.advice);
-  if (one_line(out.advice, kAdviceMax) != out.advice) out.advice = "mk doctor";  // a command is never altered
+  // A patch of these fields repeats them, with any password that they hold. A command is never altered.
+  const bool may_be_secret =
+      output == ContainerOutput::kOmitted && (out.advice.find("/command\"") != std::string::npos ||
+                                              out.advice.find("/startupProbe\"") != std::string::npos);
+  if (may_be_secret || one_line(out.advice, kAdviceMax) != out.advice) out.advice = "mk doctor";
   out.affects = affected_text(finding);
   out.is_critical = finding.severity == Severity::kCritical;
   if (finding.about.starts_with(kNodeSubject))

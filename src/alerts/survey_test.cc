@@ -105,3 +105,11 @@ TEST_CASE("A node cannot take the alert of the quorum, and the Jobs of a CronJob
   const Survey jobs = survey_of(cluster, failures, {}, ContainerOutput::kOmitted);
   CHECK(jobs.causes.at(0).key == jobs.causes.at(1).key);
 }
+
+TEST_CASE("An alert has no patch that repeats a container's command") {
+  const AdviceStep patch =
+      AdviceStep::on_cluster("mk kubectl patch -p {}", {R"([{"path":"/spec/command","value":"hunter2"}])"});
+  const Finding finding("pod shop/old", "CrashLoopBackOff", "it exits", Advice::decision({patch}, "if so"));
+  CHECK(survey({finding}).causes.at(0).content.advice == "mk doctor");
+  CHECK_THAT(survey({finding}, ContainerOutput::kShown).causes.at(0).content.advice, Contains("hunter2"));
+}

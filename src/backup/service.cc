@@ -66,7 +66,7 @@ class BackupService : public Service {
     // A server of an earlier release would ignore a field that asks for a dry run, but it refuses this verb.
     if (call.method == "POST" && call.rest.starts_with("plan-") && is_volume_verb(call.rest.substr(5)))
       co_return add_job({call.rest.substr(5), std::move(call.body), true});
-    if (call.method == "GET" && call.rest.empty()) co_return status_.summary();
+    if (call.method == "GET" && call.rest.empty()) co_return co_await summarize();
     if (call.method != "GET" && call.method != "DELETE")
       co_return Error(Reason::kMethodNotAllowed, "a job is started with POST /mk/v1/backup/VERB");
     const auto found = std::ranges::find(jobs_, call.rest, [](const auto& each) { return each->id; });
@@ -248,6 +248,14 @@ class BackupService : public Service {
     status_.save();
     co_await report(run, true);
     co_return result;
+  }
+
+  // Another server may have made the newest backup.
+  rt::Task<Result<api::Json>> summarize() {
+    Activity unseen;
+    const Run run{server_, unseen};
+    co_await report(run, true);
+    co_return status_.summary();
   }
 
   // Another server may have ended a problem of a record.

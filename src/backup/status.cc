@@ -49,10 +49,16 @@ Advice accept_loss(const char* condition) {
   return Advice::decision({AdviceStep::on_machine(kAcceptLossCommand)}, condition);
 }
 
-// The output of a hook follows its exit code. It may be secret, and findings become alerts.
+// The error of a hook may go on with its command or its output. Those may be secret, and findings become
+// alerts.
 std::string node_error(std::string_view error) {
   constexpr std::size_t kErrorMax = 1500;
-  error = error.substr(0, error.find(':', error.find("exit code", error.find(" hook of pod "))));
+  if (const auto failed = error.find(": ", error.find(" hook of pod ")); failed != std::string_view::npos) {
+    const std::string_view cause = error.substr(failed + 2);
+    error = error.substr(0, cause.starts_with("exit code") || cause.starts_with("it timed out")
+                                ? error.find_first_of(":;", failed + 2)
+                                : failed);
+  }
   return excerpt(replace_all(std::string(error), "\n", " "), kErrorMax);
 }
 
@@ -245,16 +251,21 @@ void Status::report(api::Seconds started, api::Seconds now) {
 
 api::Json Status::summary() const {
   api::JsonArray items;
-  const auto is_damaged = [this](const DestinationStatus& destination) {
-    return std::ranges::any_of(records, [&destination](const DestinationRecord& each) {
-      return each.address == destination.address && !describe_problems(each).empty();
-    });
-  };
-  for (const DestinationStatus& each : destinations)
+  for (const DestinationStatus& each : destinations) {
+    const auto record = std::ranges::find(records, each.address, &DestinationRecord::address);
+    const bool is_damaged = record != records.end() && !describe_problems(*record).empty();
+    // Only the server that has made or listed a backup knows its time.
+    const bool has_newer =
+        record != records.end() && std::ranges::any_of(record->backups, [&each](const KnownBackup& known) {
+          return known.presence == Presence::kPresent &&
+                 known.number > (each.newest ? each.newest->number : 0);
+        });
     items.push_back(
         api::JsonObject{{"destination", each.address},
-                        {"time", each.newest ? each.newest->time : ""},
-                        {"failing", !(each.backup_error + each.check_error).empty() || is_damaged(each)}});
+                        {"time", each.newest && !has_newer ? each.newest->time : ""},
+                        {"madeElsewhere", has_newer},
+                        {"failing", !(each.backup_error + each.check_error).empty() || is_damaged}});
+  }
   return api::JsonObject{{"items", std::move(items)}};
 }
 

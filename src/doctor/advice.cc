@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "mk/api/any_object.h"
+#include "mk/api/views/appsv1.h"
 #include "mk/base/strings.h"
 #include "rules.h"
 
@@ -62,6 +63,13 @@ AdviceStep delete_revision(const Object& pod) {
   return out;
 }
 
+bool is_rollout_held(const Object& workload) {
+  if (workload.kind() == "Deployment") return api::appsv1::Deployment(workload).spec().paused();
+  return workload.kind() == "StatefulSet" &&
+         api::appsv1::StatefulSet(workload).spec().update_strategy().rolling_update().partition().value_or(
+             0) > 0;
+}
+
 Advice patch_advice(const Object& object, const Object& target, api::JsonArray operations, Effect effect) {
   Advice::Steps steps{patch(target, std::move(operations))};
   // A StatefulSet waits for its failing pod forever.
@@ -72,6 +80,10 @@ Advice patch_advice(const Object& object, const Object& target, api::JsonArray o
   } else if (const auto pods = template_of(target)) {
     out.comment += ", and replaces the pods";
     mind_pod_volumes(pods.spec(), out);
+    if (is_rollout_held(target)) {
+      out.kind = Advice::Kind::kDecision;
+      out.comment += " after you have resumed their paused or partitioned rollout";
+    }
   }
   return out;
 }

@@ -292,3 +292,35 @@ pods:
   REQUIRE_FALSE(findings.empty());
   for (const Finding& each : findings) CHECK_FALSE(each.advice.is_repair());
 }
+
+TEST_CASE("A CronJob whose failed Jobs are deleted, and a DaemonSet whose pod is rejected, are reported",
+          "[doctor]") {
+  const auto cron_job = [](const std::string& spec, const std::string& success) {
+    return doctor::examine(cluster_of("cronjobs: [{metadata: {name: c}, spec: {" + spec +
+                                      "}, status: {lastScheduleTime: "
+                                      "'2026-01-01T00:30:00Z', lastSuccessfulTime: '2026-01-01T00:" +
+                                      success + ":00Z'}}]"))
+        .size();
+  };
+  CHECK(cron_job("failedJobsHistoryLimit: 0", "10") == 1);
+  CHECK(cron_job("jobTemplate: {spec: {ttlSecondsAfterFinished: 10}}", "10") == 1);
+  CHECK(cron_job("jobTemplate: {spec: {ttlSecondsAfterFinished: 0}}", "10") == 0);
+  CHECK(cron_job("failedJobsHistoryLimit: 0", "31") == 0);
+  CHECK_THAT(doctor::examine(cluster_of(R"(
+daemonsets: [{metadata: {name: d, uid: d}, spec: {template: {}}, status: {desiredNumberScheduled: 1}}]
+pods: [{metadata: {name: p, ownerReferences: [{uid: d, controller: true}]},
+        status: {phase: Failed, reason: SysctlForbidden, message: forbidden sysctl}}])"))
+                 .at(0)
+                 .what,
+             Catch::Contains("forbidden sysctl"));
+}
+
+TEST_CASE("No repair deletes a StatefulSet's pod in which a container runs", "[doctor]") {
+  CHECK(doctor::examine(cluster_of(R"(
+statefulsets: [{metadata: {name: db, uid: s}, spec: {template: {}}, status: {updateRevision: new}}]
+pods:
+- metadata: {name: db-0, ownerReferences: [{uid: s, controller: true}]}
+  status: {containerStatuses: [{name: a, ready: true, state: {running: {}}}, {name: b, state: {waiting: {reason: ErrImagePull}}}]})"))
+            .at(0)
+            .advice.kind == Advice::Kind::kDecision);
+}

@@ -16,7 +16,8 @@ void examine_helm_charts(const Cluster& cluster, const Events& warnings, Report&
       if (!api::condition_holds(chart.json(), "Failed")) continue;
       const api::Json& failed = *api::find_condition(chart.json(), "Failed");
       if (age_of(cluster, api::str(failed, "lastTransitionTime")) <= kPatience) continue;
-      Explanation why{quoted_text(api::str(failed, "message")), describe(chart)};
+      // Helm may quote the chart's values.
+      Explanation why{"Helm fails", describe(chart), quoted_text(api::str(failed, "message"))};
       const std::string_view cause = api::str(failed, "reason");
       const Object& job = cluster.find("jobs", chart.ns(), api::str(chart.json(), "status.jobName"));
       if (job && report.add_consequence(finding_about(cluster, chart, "HelmFailed", why, cause),

@@ -206,8 +206,8 @@ std::optional<Explanation> explain_command(const PodCase& pod, std::string_view 
   if (program.empty()) return std::nullopt;
   Explanation out{"", describe(pod.object)};
   if (command.size() == 1 && contains(command.front(), " ")) {
-    out.what =
-        fmt::format("its whole command {} is taken as the name of a program", quoted_text(command.front()));
+    out.what = fmt::format("its whole command, which begins with {}, is taken as the name of a program",
+                           quoted_text(between(command.front(), "", " ")));
     if (pod.container().args().empty())
       out.advice = replace_value(pod.cluster, pod.object,
                                  {{"/command"},
@@ -232,6 +232,8 @@ std::optional<Explanation> explain_command(const PodCase& pod, std::string_view 
   const auto volume = volume_of(pod, mount);
   const std::int64_t mode = volume.config_map().default_mode().value_or(0644);
   const auto has_own_mode = [](corev1::KeyToPath item) { return item.mode().has_value(); };
+  // A subPath that names no key is mounted as a directory too.
+  if (auto missing = explain_sub_paths(pod)) return missing;
   const bool is_directory = program == mount.mount_path() && mount.sub_path().empty();
   if (!volume.config_map() || is_directory || (mode & 0111) != 0 ||
       volume.config_map().items().find_if(has_own_mode))

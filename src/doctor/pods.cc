@@ -69,7 +69,12 @@ std::optional<Symptom> symptom_of_container(const PodCase& pod, corev1::Containe
 std::optional<Symptom> symptom_of_failed(const PodCase& pod) {
   const auto status = pod.pod().status();
   const bool broke_own_limit = status.reason() == "Evicted" && contains(status.message(), "limit");
-  if (api::controller_of(pod.pod().metadata()) &&
+  // Its node may reject each replacement too. A Deployment has its progress deadline for that.
+  const Object& workload = workload_of(pod.cluster, pod.object);
+  const bool is_missed = (workload.kind() == "DaemonSet" || workload.kind() == "StatefulSet") &&
+                         !status.reason().empty() &&
+                         replicas_of(workload).ready < replicas_of(workload).wanted;
+  if (api::controller_of(pod.pod().metadata()) && !is_missed &&
       !(broke_own_limit && pod.warnings.newest(pod.object, "Evicted")))
     return std::nullopt;
   return Symptom{Symptom::kEnded, status.reason().empty() ? "Error" : status.reason(),
@@ -254,9 +259,11 @@ void add_way_out(const PodCase& pod, const Object& workload, Explanation& why) {
           !api::condition_holds(other.json(), "Ready"))
         return;
     why.what += "; its StatefulSet has a newer template, but does not replace a pod that is not ready";
+    const auto runs = [](corev1::ContainerStatus each) { return static_cast<bool>(each.state().running()); };
     // With OnDelete the owner chooses when a pod gets the new template. A running program may be recovering.
     const bool is_manual = set.spec().update_strategy().type().text() == "OnDelete" ||
-                           static_cast<bool>(pod.status.state().running());
+                           pod.pod().status().container_statuses().find_if(runs) ||
+                           pod.pod().status().init_container_statuses().find_if(runs);
     why.advice = replace_pod(
         pod.object,
         is_manual ? conditional("if this pod is due for the new template: replaces it, with the same claims")

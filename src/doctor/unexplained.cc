@@ -18,6 +18,7 @@ constexpr std::string_view kBadConditions[] = {"Failed", "Degraded", "Stalled", 
 constexpr std::string_view kJudgedWarnings[] = {"BackOff",
                                                 "Failed",
                                                 "Unhealthy",
+                                                "ProbeWarning",
                                                 "FailedScheduling",
                                                 "FailedCreate",
                                                 "FailedMount",
@@ -111,9 +112,11 @@ void examine_warnings(const Cluster& cluster, Report& report) {
     const std::string repeats =
         fmt::format("has repeated {} times: {}", count_of(event), quoted_text(event.message()));
     if (object && object.ns() == about.ns()) {
+      Explanation why{"a warning " + repeats, describe(object)};
+      // The message of a lifecycle hook has its command and its output.
+      if (event.reason().ends_with("Hook")) why = {"a hook keeps failing", why.advice, why.what};
       if (!is_accounted_for(cluster, report, object) && !has_recovered(object, event))
-        report.add(finding_about(cluster, object, "RepeatedWarning",
-                                 {"a warning " + repeats, describe(object)}, event.reason()));
+        report.add(finding_about(cluster, object, "RepeatedWarning", std::move(why), event.reason()));
     } else if (!listed_kinds.contains(about.kind()) && told.insert(event.metadata().ns()).second) {
       // Nothing shows that the object exists, so the subject is the namespace of the event.
       Finding finding(fmt::format("namespace {}", event.metadata().ns()), "RepeatedWarning",

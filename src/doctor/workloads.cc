@@ -127,6 +127,22 @@ void examine_failed_jobs(const Cluster& cluster, const Events& warnings, Report&
   }
 }
 
+// A CronJob whose failed Jobs are deleted has only its status to show them. With a TTL of 0, a Job may be
+// gone before its success is noted.
+void examine_cleaned_jobs(const Cluster& cluster, Report& report) {
+  for (const Object& object : cluster.all("cronjobs")) {
+    const api::batchv1::CronJob cron_job(object);
+    const auto ttl = cron_job.spec().job_template().spec().ttl_seconds_after_finished();
+    const bool is_cleaned = ttl ? *ttl > 0 : cron_job.spec().failed_jobs_history_limit() == 0;
+    const auto status = cron_job.status();
+    if (is_cleaned && !cron_job.spec().suspend().is_true() && status.active().empty() &&
+        status.last_schedule_time() > status.last_successful_time() &&
+        !report.mentions(cluster.subject_of(object)))
+      report.add(finding_about(cluster, object, "JobFailed",
+                               {"its last Job has not succeeded, and was deleted", describe(object)}));
+  }
+}
+
 void examine_autoscaler(const Cluster& cluster, const Object& object, Report& report) {
   const api::autoscalingv2::HorizontalPodAutoscaler autoscaler(object);
   // ScalingDisabled means that the target was scaled to zero on purpose.
@@ -209,6 +225,7 @@ void examine_workloads(const Cluster& cluster, const Events& warnings, Report& r
     for (const Object& each : cluster.all(collection)) examine_refusal(cluster, warnings, each, report);
   for (const Object& each : cluster.all("deployments")) examine_progress(cluster, each, report);
   examine_failed_jobs(cluster, warnings, report);
+  examine_cleaned_jobs(cluster, report);
   for (const Object& each : cluster.all("autoscalers")) examine_autoscaler(cluster, each, report);
   for (const Object& each : cluster.all("budgets")) examine_budget(cluster, each, report);
 }

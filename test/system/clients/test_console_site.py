@@ -19,7 +19,8 @@ from test_console_pages import CLIPPED
 
 class Site(BackupCase):
     def setUp(self) -> None:
-        self.cluster = self.site(self.directory(), site_name="Bakery North")
+        self.destination = self.directory()
+        self.cluster = self.site(self.destination, site_name="Bakery North")
         desk = fixture.lab.host("desk")
         self.addCleanup(desk.end)
         browser = Browser(desk)
@@ -72,6 +73,12 @@ class Site(BackupCase):
         command = eventually(lambda: next(each["command"] for each in cluster.doctor() if "# advice" in each["command"]), 90)
         eventually(lambda: page.run("document.querySelector('.cure code').textContent") == command, 30, "the whole command")
         self.assertNotIn("Dry run", page.text())  # It is a decision.
+
+        for pack in pathlib.Path(self.destination).glob("volumes/*/data/*/*"):
+            pack.unlink()
+        self.refusal(cluster, "mk backup check")
+        page.run("location.reload()")
+        page.sees("0 of 2", "the backups are missing or have a problem", seconds=40)
 
     def test_a_claim_is_restored_beside_the_original_and_undeleted(self) -> None:
         cluster, page = self.cluster, self.page

@@ -30,7 +30,7 @@ IMAGES = [
 
 PROGRAMS = [
     Mistake("no-bash", [web(command=["/bin/bash"])], "the image .* has no program /bin/bash"),
-    Mistake("one-string", [web(command=["httpd -f -p 8080 -h /etc"]), service()], "whole command .* is taken", decision=True),
+    Mistake("one-string", [web(command=["httpd -f -p 8080 -h /etc"]), service()], "whole command.* is taken", decision=True),
     Mistake("only-args", [deployment("web", args=["-port=80"])], "args replace the image's command"),
     Mistake("service-link", [service(), web("httpd -f -p $WEB_PORT")], "Service web .*enableServiceLinks"),
     Mistake("background", [web("httpd -p 8080")], "exit code 0.*foreground"),

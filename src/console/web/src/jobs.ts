@@ -38,6 +38,7 @@ interface Job {
 export interface Destination {
   destination: string;
   time: string;
+  madeElsewhere: boolean; // The time is then unknown.
   failing: boolean;
 }
 

@@ -14,14 +14,14 @@ import { claimLink, hasTwoCurrentCopies, isMirrored, lastBackup } from './volume
 function whyNotSaved(volume: Thing, places: Destination[] | undefined): string | undefined {
   if (places?.length === 0) return 'backups are off';
   const time = lastBackup(volume);
-  if (time && places?.every((each) => !each.time)) return 'its backup is gone';
+  if (time && places?.every((each) => each.failing || !(each.time || each.madeElsewhere))) return 'the backups are missing or have a problem';
   return volume.metadata.annotations?.['mk.io/not-saved'] ?? (time ? undefined : 'no backup has been made of it');
 }
 
-function newestBackup({ destination, time, failing }: Destination): JSX.Element {
+function newestBackup({ destination, time, madeElsewhere, failing }: Destination): JSX.Element {
   return (
-    <div key={destination} class={failing || !time ? 'bad' : ''}>
-      {ago(time) ?? 'none'} <small>in {destination}</small>
+    <div key={destination} class={failing || !(time || madeElsewhere) ? 'bad' : ''}>
+      {madeElsewhere ? 'made by another server' : (ago(time) ?? 'none')} <small>in {destination}</small>
       {failing ? '; it has a problem, see the findings' : ''}
     </div>
   );
