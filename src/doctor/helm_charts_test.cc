@@ -22,7 +22,7 @@ TEST_CASE("A chart whose removal fails is reported with Helm's error", "[doctor]
               items(R"({metadata: {name: p, namespace: web, ownerReferences: [{uid: u, controller: true}]},
       status: {phase: Succeeded, containerStatuses: [{name: helm}]}})"));
   REQUIRE(doctor::examine(cluster).size() == 1);
-  CHECK(doctor::examine(cluster)[0].what == "\"not removed\"");
+  CHECK(doctor::examine(cluster)[0].output == "\"not removed\"");
   for (const std::string& path : cluster.take_wanted())
     cluster.details[path] = "+ helm uninstall shop\nError: the hook failed\n+ true\n";
   const Finding finding = doctor::examine(cluster).at(0);
