@@ -54,10 +54,10 @@ Advice accept_loss(const char* condition) {
 std::string node_error(std::string_view error) {
   constexpr std::size_t kErrorMax = 1500;
   if (const auto failed = error.find(": ", error.find(" hook of pod ")); failed != std::string_view::npos) {
-    const std::string_view cause = error.substr(failed + 2);
-    error = error.substr(0, cause.starts_with("exit code") || cause.starts_with("it timed out")
-                                ? error.find_first_of(":;", failed + 2)
-                                : failed);
+    if (error.substr(failed + 2).starts_with("exit code"))
+      error = error.substr(0, error.find(':', failed + 2));
+    else if (error.find_first_of("\"`", failed) != std::string_view::npos)  // A runtime quotes the command.
+      error = error.substr(0, failed);
   }
   return excerpt(replace_all(std::string(error), "\n", " "), kErrorMax);
 }

@@ -259,7 +259,8 @@ class Console(unittest.TestCase):
         self.page.sees("hello", SNEAKY)
         self.cluster.exec(self.space, "talks", "sh", "-c", "echo more > /tmp/pipe")
         self.page.sees("more")
-        self.assertEqual(self.page.run("[document.title, document.querySelectorAll('main img').length]"), ["talks - mk", 0])
+        self.assertEqual(self.page.run("[document.title, document.querySelectorAll('main img').length]"),
+                         [f"talks - {self.cluster.host.name} - mk", 0])
 
     def test_a_terminal_needs_the_users_word_and_runs_a_shell(self):
         self.show(f"{self.core}/pods/talks?terminal")

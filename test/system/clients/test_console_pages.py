@@ -207,7 +207,7 @@ class Pages(unittest.TestCase):
         self.wait_texts(f'.consequences a[href="#{APPS}/statefulsets/greedy"]', ["statefulset default/greedy"])
         cure = eventually(lambda: [each["cure"] for each in self.cluster.doctor() if "greedy-0" in each["about"]], 20, "its cure")
         command, _, comment = cure[0].partition("    # ")
-        self.wait_texts(".cure b, .cure code, .cure p", ["Next step", command, comment])
+        self.wait_texts(".cure b, .cure code, .cure p", ["Decision", comment, command])
 
     def test_events_are_newest_first_and_whole(self):
         messages = [f"number {day}: " + "a long message " * 20 + "ends" for day in (1, 2, 3)]
@@ -241,7 +241,7 @@ class Pages(unittest.TestCase):
 
     def test_backups_and_mirrors_appear_once_they_exist(self):
         self.show("/api/v1/persistentvolumes", "default/orders")
-        self.wait_texts(".tabs a", ["Claims", "Volumes", "Classes"])
+        self.wait_texts(".tabs a", ["Claims", "Volumes", "Classes", "Trash"])
         self.cluster.mk_kubectl("annotate", "pv", "--all", "mk.io/last-backup=2020-01-01T00:00:00Z")
         self.assertIn("2020-01-01T00:00:00Z", shell(self.cluster, "mk volume list").stdout)
         self.page.click("Backups")

@@ -115,7 +115,7 @@ class Verbs(unittest.TestCase):
 
     def test_each_command_completes_its_own_words(self):
         wanted = {"snapshot re": "restore", "run --no": "--nodes", "doctor --ne": "--network", "help sn": "snapshot",
-                  "images -d /a pu": "pull", "images import l": "", "members -o j": "json", "server -o j": "",
+                  "images -d /a pu": "push pull", "images import l": "", "members -o j": "json", "server -o j": "",
                   "agent --s3-b": "", "server --s3-reg": "--s3-region", "run -- go --no": ""}
         self.assertEqual(self.completions(wanted), wanted)
 

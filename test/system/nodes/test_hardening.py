@@ -144,4 +144,4 @@ class Upgraded(unittest.TestCase):
 
     def test_a_used_server_without_a_node_starts_and_reports_them(self):
         self.check(Cluster(fixture.lab, "usedapi", agent=False), ["--kube-apiserver-arg", "encryption-provider-config=/a"],
-                   ["this server: --kube-apiserver-arg encryption-provider-config"])
+                   ["this server: ProtectionNotApplied: --kube-apiserver-arg encryption-provider-config"])
