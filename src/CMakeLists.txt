@@ -41,9 +41,11 @@ add_subdirectory(instance)
 add_subdirectory(registry)
 # floor 8
 add_subdirectory(snapshots)
+add_subdirectory(preflight)
 # floor 9
 add_subdirectory(migration)
 add_subdirectory(backup)
+add_subdirectory(rootless)
 # floor 10
 add_subdirectory(node)
 # floor 11

@@ -13,7 +13,7 @@
 #include "mk/cmd/verbs.h"
 #include "mk/instance/runtime_options.h"
 #include "mk/kubelet/image_commands.h"
-#include "mk/node/rootless.h"
+#include "mk/rootless/rootless.h"
 #include "mk/rt/clock.h"
 #include "mk/rt/loop.h"
 #include "mk/runtime/images.h"
@@ -322,7 +322,7 @@ int images(std::vector<std::string> arguments) {
       return std::ranges::count(call.operands, each) > std::ranges::count(removal.words, each);
     });
     arguments.insert(arguments.begin(), "images");
-    return node::run_with_subordinate_ids(arguments);
+    return rootless::run_with_subordinate_ids(arguments);
   }
   rt::Loop loop;
   const auto options = instance::runtime_options(flags.options(), "");

@@ -14,7 +14,8 @@
 #include "mk/node/commands.h"
 #include "mk/node/health.h"
 #include "mk/node/own_programs.h"
-#include "mk/node/rootless.h"
+#include "mk/preflight/preflight.h"
+#include "mk/rootless/rootless.h"
 #include "node_flags.h"
 #include "progress.h"
 #include "protections.h"
@@ -43,13 +44,13 @@ int run_rootless(const char* command, std::vector<std::string> words, const inst
     return refuse_start(command,
                         "--rootless cannot be combined with --join: other nodes could not reach its pods");
   words.insert(words.begin(), command);
-  if (run == node::run_server) return node::run_rootless_server(options, words);
-  if (run == node::check_as_json) words.insert(words.end(), {"-o", "json"});
-  return node::run_rootless_check(options, words, run == node::check_as_json);
+  if (run == node::run_server) return rootless::run_rootless_server(options, words);
+  if (run == preflight::check_as_json) words.insert(words.end(), {"-o", "json"});
+  return rootless::run_rootless_check(options, words, run == preflight::check_as_json);
 }
 
 int run_with_options(const char* command, std::vector<std::string> arguments, Run run) {
-  const bool is_check = run == node::check || run == node::check_as_json;
+  const bool is_check = run == preflight::check || run == preflight::check_as_json;
   NodeFlags flags(run == node::run_server || is_check);
   const auto read = flags.read(arguments);
   if (!read.ok()) return refuse_start(command, read.error().message());
@@ -102,7 +103,8 @@ int agent(std::vector<std::string> arguments) {
 int check(std::vector<std::string> arguments) {
   const auto is_json = take_json_flag(arguments);
   if (!is_json.ok()) return refuse_usage("check", is_json.error().message());
-  return run_with_options("check", std::move(arguments), *is_json ? node::check_as_json : node::check);
+  return run_with_options("check", std::move(arguments),
+                          *is_json ? preflight::check_as_json : preflight::check);
 }
 int cleanup(std::vector<std::string> arguments) {
   return run_with_options("cleanup", std::move(arguments), node::clean_up);

@@ -1,8 +1,8 @@
 #pragma once
 
-#include "component_thread.h"
 #include "mk/apiserver/server.h"
 #include "mk/controller/manager.h"
+#include "mk/instance/component_thread.h"
 
 namespace mk::node {
 
@@ -10,7 +10,7 @@ namespace mk::node {
 // What it returns is for the controllers' thread.
 class ControllerAccounts {
  public:
-  ControllerAccounts(apiserver::ApiServer& api, rt::Loop& api_loop, ComponentThread& thread)
+  ControllerAccounts(apiserver::ApiServer& api, rt::Loop& api_loop, instance::ComponentThread& thread)
       : api_(api), api_loop_(api_loop), thread_(thread) {}
 
   client::Client& client(const std::string& controller) const {
@@ -38,7 +38,7 @@ class ControllerAccounts {
 
   apiserver::ApiServer& api_;
   rt::Loop& api_loop_;
-  ComponentThread& thread_;
+  instance::ComponentThread& thread_;
 };
 
 }  // namespace mk::node

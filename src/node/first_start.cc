@@ -4,7 +4,6 @@
 
 #include <algorithm>
 
-#include "check/range_conflicts.h"
 #include "mk/base/files.h"
 #include "mk/base/log.h"
 #include "mk/instance/host.h"
@@ -15,6 +14,7 @@
 #include "mk/pki/certificate.h"
 #include "mk/pki/kubeconfig.h"
 #include "mk/podnetwork/pod_network.h"
+#include "mk/preflight/preflight.h"
 
 namespace mk::node {
 namespace {
@@ -102,12 +102,12 @@ Result<void> check_ranges(const instance::Options& options, const instance::Netw
   const auto devices = netlink::network_devices();
   const std::string own = options.node_ip.empty() ? default_address(options, network.service.front().family())
                                                   : options.node_ip.front();
-  auto conflicts = find_range_conflicts("--service-cidr", network.service, devices, own);
+  auto conflicts = preflight::find_range_conflicts("--service-cidr", network.service, devices, own);
   // Some CNI plugins give pods addresses of the machine's network.
   if (options.flannel_backend != podnetwork::kNetworkPlugins)
-    for (auto& each : find_range_conflicts("--cluster-cidr", network.cluster, devices, own))
+    for (auto& each : preflight::find_range_conflicts("--cluster-cidr", network.cluster, devices, own))
       conflicts.push_back(std::move(each));
-  for (const RangeConflict& each : conflicts)
+  for (const preflight::RangeConflict& each : conflicts)
     if (each.hides_device)
       return Error(Failure::kBadSetting,
                    each.text + "; choose another range, or remove that device's address");

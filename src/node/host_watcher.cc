@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "check/range_conflicts.h"
 #include "mk/base/files.h"
 #include "mk/base/finding_reasons.h"
 #include "mk/base/log.h"
@@ -13,6 +12,7 @@
 #include "mk/instance/network_settings.h"
 #include "mk/instance/own_addresses.h"
 #include "mk/podnetwork/pod_network.h"
+#include "mk/preflight/preflight.h"
 
 namespace mk::node {
 namespace {
@@ -90,7 +90,8 @@ void HostWatcher::check_ranges() {
   std::vector<std::string> present;
   for (const auto& [flag, ranges] : {std::pair("--cluster-cidr", &cluster_.cluster_cidr),
                                      std::pair("--service-cidr", &cluster_.service_cidr)})
-    for (const RangeConflict& each : find_range_conflicts(flag, *ranges, devices, addresses_.front())) {
+    for (const preflight::RangeConflict& each :
+         preflight::find_range_conflicts(flag, *ranges, devices, addresses_.front())) {
       present.push_back(each.text);
       if (std::ranges::count(conflicts_, each.text) > 0) continue;
       kLog.warn("this node and its pods may not reach a part of the machine's network", "why", each.text);

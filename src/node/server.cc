@@ -7,7 +7,6 @@
 #include "closed_folders.h"
 #include "cluster_network.h"
 #include "component_manager.h"
-#include "component_thread.h"
 #include "components.h"
 #include "controller_accounts.h"
 #include "controller_options.h"
@@ -31,6 +30,7 @@
 #include "mk/base/user_namespace.h"
 #include "mk/instance/cluster_copy.h"
 #include "mk/instance/cluster_secrets.h"
+#include "mk/instance/component_thread.h"
 #include "mk/instance/disabled.h"
 #include "mk/instance/health_notes.h"
 #include "mk/instance/host.h"
@@ -46,13 +46,13 @@
 #include "mk/quorum/replicated_store.h"
 #include "mk/quorum/witness.h"
 #include "mk/registry/registry.h"
+#include "mk/rootless/rootless.h"
 #include "mk/rt/group.h"
 #include "mk/rt/server_process.h"
 #include "mk/snapshots/keeper.h"
 #include "mk/snapshots/mirror_records.h"
 #include "mk/snapshots/store_recovery.h"
 #include "revocation_keeper.h"
-#include "rootless_network.h"
 #include "server_address.h"
 #include "server_alerts.h"
 #include "server_console.h"
@@ -116,7 +116,7 @@ class ServerRole : public instance::Role {
   instance::Options options_;
   const SafeMode safe_mode_{*process_.clock, instance::store_dir(options_), true};
   // The main loop serves the API.
-  ComponentThread consensus_{process_, "consensus"}, controllers_thread_{process_, "controllers"},
+  instance::ComponentThread consensus_{process_, "consensus"}, controllers_thread_{process_, "controllers"},
       scheduler_thread_{process_, "scheduler"}, node_thread_{process_, "node"};
   std::string node_name_;
   instance::OwnAddresses own_;
@@ -144,7 +144,7 @@ class ServerRole : public instance::Role {
   AccountKeyKeeper account_keys_{process_, files_.account_keys, options_.data_dir};
   std::unique_ptr<ServerConsole> console_;  // nullptr: there is none
   std::unique_ptr<apiserver::ApiServer> api_;
-  std::unique_ptr<RootlessNetwork> rootless_;  // nullptr without --rootless
+  std::unique_ptr<rootless::RootlessNetwork> rootless_;  // nullptr without --rootless
   std::unique_ptr<apiserver::NodeNames> node_names_;
   std::unique_ptr<DeletedNodes> deleted_nodes_;
   std::unique_ptr<LeaderWork> leader_work_;
@@ -492,7 +492,7 @@ rt::Task<> ServerRole::stop_api() {
 
 rt::Task<Result<void>> ServerRole::publish_ports() {
   if (!is_rootless()) co_return ok();
-  rootless_ = std::make_unique<RootlessNetwork>(process_, *admin_, options_.host_bind_address);
+  rootless_ = std::make_unique<rootless::RootlessNetwork>(process_, *admin_, options_.host_bind_address);
   co_return co_await rootless_->start(api_->port());
 }
 

@@ -10,9 +10,9 @@
 #include "mk/instance/server_files.h"
 #include "mk/instance/witness_files.h"
 #include "mk/node/commands.h"
+#include "mk/rootless/rootless.h"
 #include "mk/snapshots/snapshots.h"
 #include "removal.h"
-#include "rootless_network.h"
 #include "server.h"
 #include "witness.h"
 
@@ -31,7 +31,7 @@ int run_server(instance::Options options) {
     std::fputs("mk: --cluster-reset-restore-path needs --cluster-reset\n", stderr);
     return 2;
   }
-  if (is_rootless()) move_bind_address_to_host(options);
+  if (is_rootless()) rootless::move_bind_address_to_host(options);
   if (options.debug) Log::set_level(LogLevel::kDebug);
   if (options.memory_limit == 0) options.memory_limit = memory_capacity();
   set_memory_limit(options.memory_limit);

@@ -66,7 +66,7 @@ Result<void> check_quorum_without(const std::vector<apiserver::ServerInfo>& serv
                "unreachable and unhealthy servers first");
 }
 
-ServerGroup::ServerGroup(instance::Process& process, ComponentThread& consensus,
+ServerGroup::ServerGroup(instance::Process& process, instance::ComponentThread& consensus,
                          const instance::Options& options, const instance::ServerFiles& files,
                          std::string host)
     : process_(process),

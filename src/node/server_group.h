@@ -8,9 +8,9 @@
 #include <string>
 #include <vector>
 
-#include "component_thread.h"
 #include "health/health_monitor.h"
 #include "mk/apiserver/servers.h"
+#include "mk/instance/component_thread.h"
 #include "mk/instance/options.h"
 #include "mk/instance/process.h"
 #include "mk/instance/server_files.h"
@@ -31,8 +31,8 @@ Result<void> check_quorum_without(const std::vector<apiserver::ServerInfo>& serv
 // the functions of quorum::Links.
 class ServerGroup : public apiserver::Servers, public quorum::Links {
  public:
-  ServerGroup(instance::Process& process, ComponentThread& consensus, const instance::Options& options,
-              const instance::ServerFiles& files, std::string host);
+  ServerGroup(instance::Process& process, instance::ComponentThread& consensus,
+              const instance::Options& options, const instance::ServerFiles& files, std::string host);
 
   quorum::Peer self() const;
   Result<void> listen();
@@ -96,7 +96,7 @@ class ServerGroup : public apiserver::Servers, public quorum::Links {
   std::string api_address(const quorum::Peer& peer) const;
 
   instance::Process& process_;
-  ComponentThread& consensus_;
+  instance::ComponentThread& consensus_;
   const instance::Options& options_;
   const instance::ServerFiles& files_;
   std::string host_;  // how others reach this server

@@ -11,10 +11,11 @@ constexpr std::string_view kControlPlane = "node-role.kubernetes.io/control-plan
 
 }  // namespace
 
-ServerNode::ServerNode(instance::Process& process, ComponentThread& thread, const instance::Options& options,
-                       const instance::ServerFiles& files, const instance::NetworkSettings& network,
-                       const instance::OwnAddresses& own, std::string name, offline::Saving saving,
-                       const SafeMode& safe_mode, const apiserver::AdmissionOptions& admission)
+ServerNode::ServerNode(instance::Process& process, instance::ComponentThread& thread,
+                       const instance::Options& options, const instance::ServerFiles& files,
+                       const instance::NetworkSettings& network, const instance::OwnAddresses& own,
+                       std::string name, offline::Saving saving, const SafeMode& safe_mode,
+                       const apiserver::AdmissionOptions& admission)
     : process_(process),
       node_thread_(thread),
       options_(options),

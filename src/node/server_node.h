@@ -4,11 +4,11 @@
 #include <memory>
 #include <string>
 
-#include "component_thread.h"
 #include "health/safe_mode.h"
 #include "mk/apiserver/server.h"
 #include "mk/base/retried_work.h"
 #include "mk/client/informer.h"
+#include "mk/instance/component_thread.h"
 #include "mk/instance/own_addresses.h"
 #include "mk/instance/server_files.h"
 #include "worker.h"
@@ -21,7 +21,7 @@ class ServerNode {
   using ClaimName = std::function<rt::Task<Result<void>>()>;
 
   // All references outlive the node.
-  ServerNode(instance::Process& process, ComponentThread& thread, const instance::Options& options,
+  ServerNode(instance::Process& process, instance::ComponentThread& thread, const instance::Options& options,
              const instance::ServerFiles& files, const instance::NetworkSettings& network,
              const instance::OwnAddresses& own, std::string name, offline::Saving saving,
              const SafeMode& safe_mode, const apiserver::AdmissionOptions& admission);
@@ -47,7 +47,7 @@ class ServerNode {
   rt::Task<> mark_control_plane();
 
   instance::Process& process_;
-  ComponentThread& node_thread_;
+  instance::ComponentThread& node_thread_;
   const instance::Options& options_;
   const instance::ServerFiles& files_;
   const instance::NetworkSettings& network_;

@@ -45,7 +45,7 @@ class WitnessRole : public instance::Role {
 
   instance::Process& process_;
   instance::Options options_;
-  ComponentThread consensus_{process_, "consensus"};
+  instance::ComponentThread consensus_{process_, "consensus"};
   instance::NetworkSettings network_;
   instance::OwnAddresses own_;
   instance::ServerFiles files_;

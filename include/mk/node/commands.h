@@ -11,8 +11,6 @@ int run_agent(instance::Options options);
 int clean_up(instance::Options options);
 // Sets aside the membership of a stopped server, witness or agent, so that it can join a cluster.
 int leave(instance::Options options);
-// Says whether this machine can run mk, and what to do about what is missing.
-int check(instance::Options options);
 // Ends the pods that a stopped mk has left running, in their grace period: the machine shuts down.
 int stop_pods(instance::Options options);
 

@@ -18,8 +18,6 @@ std::vector<Finding> examine_machine(const instance::Options& options, DiskProbe
 api::Json server_health(const instance::Options& options, std::int64_t now_seconds, std::vector<Finding> more,
                         DiskProbe probe);
 
-int check_as_json(instance::Options options);  // `mk check -o json`
-
 // Notes the state of the executable and of the files with settings, which mk reads only when it starts.
 void note_start_inputs(const std::string& config_file);
 std::vector<std::string> changed_start_inputs(const std::string& data_dir);  // their paths

@@ -6,10 +6,10 @@
 #include <cerrno>
 #include <cstring>
 
-#include "container/cgroup_evacuation.h"
 #include "mk/base/files.h"
 #include "mk/base/ids.h"
 #include "mk/base/sys.h"
+#include "mk/host/cgroup_evacuation.h"
 #include "mk/instance/runtime_options.h"
 #include "mk/node/container.h"
 
@@ -54,7 +54,7 @@ Result<void> prepare_cgroups() {
   }
   MK_ASSIGN(const std::string own, read_file("/proc/self/cgroup"));
   if (!own.ends_with("0::/\n")) MK_TRY(enter_cgroup_namespace());
-  return evacuate_cgroup(kCgroupMount, "init");
+  return host::evacuate_cgroup(kCgroupMount, "init");
 }
 
 }  // namespace
