@@ -46,6 +46,7 @@ add_subdirectory(preflight)
 add_subdirectory(migration)
 add_subdirectory(backup)
 add_subdirectory(rootless)
+add_subdirectory(membership)
 # floor 10
 add_subdirectory(node)
 # floor 11

@@ -1,5 +1,5 @@
 mk_room(cmd FLOOR 11 SMALL USES base rt api pki net host client instance snapshots restic backup migration node podnetwork runtime volumes kubelet
-  kubectl console dns gateway doctor alerts compat preflight rootless
+  kubectl console dns gateway doctor alerts compat preflight rootless membership
   LINK mk_archive mk_re2)
 
 include(commit)

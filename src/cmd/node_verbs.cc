@@ -11,6 +11,7 @@
 #include "mk/cmd/verbs.h"
 #include "mk/instance/health_notes.h"
 #include "mk/instance/options.h"
+#include "mk/membership/membership.h"
 #include "mk/node/commands.h"
 #include "mk/node/health.h"
 #include "mk/node/own_programs.h"
@@ -110,7 +111,7 @@ int cleanup(std::vector<std::string> arguments) {
   return run_with_options("cleanup", std::move(arguments), node::clean_up);
 }
 int leave(std::vector<std::string> arguments) {
-  return run_with_options("leave", with_node_service_settings(std::move(arguments)), node::leave);
+  return run_with_options("leave", with_node_service_settings(std::move(arguments)), membership::leave);
 }
 int stop_pods(std::vector<std::string> arguments) {
   return run_with_options("stop-pods", std::move(arguments), node::stop_pods);

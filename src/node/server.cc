@@ -10,7 +10,6 @@
 #include "components.h"
 #include "controller_accounts.h"
 #include "controller_options.h"
-#include "deleted_nodes.h"
 #include "encryption/encryption.h"
 #include "first_start.h"
 #include "health/safe_mode.h"
@@ -32,6 +31,7 @@
 #include "mk/instance/cluster_secrets.h"
 #include "mk/instance/component_thread.h"
 #include "mk/instance/disabled.h"
+#include "mk/instance/follow_addresses.h"
 #include "mk/instance/health_notes.h"
 #include "mk/instance/host.h"
 #include "mk/instance/host_names.h"
@@ -42,6 +42,7 @@
 #include "mk/instance/own_addresses.h"
 #include "mk/instance/process.h"
 #include "mk/instance/server_files.h"
+#include "mk/membership/membership.h"
 #include "mk/proxy/virtual_ip.h"
 #include "mk/quorum/replicated_store.h"
 #include "mk/quorum/witness.h"
@@ -56,9 +57,6 @@
 #include "server_address.h"
 #include "server_alerts.h"
 #include "server_console.h"
-#include "server_flags.h"
-#include "server_group.h"
-#include "server_join.h"
 #include "server_node.h"
 #include "server_settings.h"
 #include "serving_names.h"
@@ -81,8 +79,6 @@ class ServerRole : public instance::Role {
 
  private:
   Result<void> prepare();
-  Result<void> open_store();
-  rt::Task<Result<void>> enter_cluster();
   rt::Task<Result<void>> start_store();
   rt::Task<Result<void>> start_encryption();
   rt::Task<Result<void>> start_api();
@@ -129,15 +125,13 @@ class ServerRole : public instance::Role {
   ServerSettings settings_{options_, network_, files_};
   store::CountingDisk disk_{store::make_real_disk()};
   Components components_{*process_.clock, "127.0.0.1:" + std::to_string(options_.https_listen_port)};
-  std::unique_ptr<ServerGroup> group_;
-  std::unique_ptr<quorum::ReplicatedStore> store_;
-  std::unique_ptr<EncryptedStore> encrypted_;  // before store_, for the API
+  std::unique_ptr<membership::Membership> membership_;
+  std::unique_ptr<EncryptedStore> encrypted_;  // before the replicated store, for the API
   std::unique_ptr<Encryption> encryption_;
   std::unique_ptr<snapshots::SnapshotKeeper> snapshots_;
   std::unique_ptr<backup::Service> backups_;
   std::unique_ptr<registry::Service> registry_;
   std::unique_ptr<ServerAlerts> alerts_;
-  std::unique_ptr<ServerFlags> flags_;
   TokenKeeper tokens_{process_, files_, options_.data_dir};
   RevocationKeeper revocations_{process_, options_.paths()};
   AuthorityKeeper authorities_{process_, files_, options_.data_dir, [this] { use_authorities(); }};
@@ -146,7 +140,6 @@ class ServerRole : public instance::Role {
   std::unique_ptr<apiserver::ApiServer> api_;
   std::unique_ptr<rootless::RootlessNetwork> rootless_;  // nullptr without --rootless
   std::unique_ptr<apiserver::NodeNames> node_names_;
-  std::unique_ptr<DeletedNodes> deleted_nodes_;
   std::unique_ptr<LeaderWork> leader_work_;
   std::unique_ptr<ServerNode> node_;  // nullptr with --disable-agent
   std::unique_ptr<ManifestFolder> manifests_;
@@ -190,37 +183,9 @@ Result<void> ServerRole::prepare() {
   if (!files.ok()) return std::move(files).error().wrap("cannot use the data directory " + options_.data_dir);
   files_ = std::move(files).value();
   MK_ASSIGN(console_, ServerConsole::make(process_, options_, files_));
-  group_ = std::make_unique<ServerGroup>(process_, consensus_, options_, files_, own_.advertised);
-  return open_store();
-}
-
-Result<void> ServerRole::open_store() {
-  quorum::Options store;
-  // Who joined another cluster must never found one, whatever its flags say today.
-  if (!files_.joined && options_.join.empty())
-    store.founders = {quorum::Member{group_->self(), quorum::Member::Role::kVoter}};
-  auto in_safe_mode = [this] {
-    return safe_mode_.pauses(kControllersPart) || safe_mode_.pauses(kSchedulerPart);
-  };
-  MK_ASSIGN(store_, group_->open_store(std::move(store), disk_, std::move(in_safe_mode)));
-  return ok();
-}
-
-// Returns when the store knows everything that the cluster has acknowledged: for the first server at once,
-// for one that joins after it was taken in and has caught up, for one that comes back as soon as a majority
-// is there.
-rt::Task<Result<void>> ServerRole::enter_cluster() {
-  if (files_.joined || (!options_.join.empty() && !group_->is_member())) {
-    MK_CO_TRY(group_->listen());
-    if (!group_->is_member() && !options_.join.empty()) {
-      apiserver::ServerInfo self;
-      self.id = files_.server_id;
-      self.peer_address = group_->self().address;
-      MK_CO_TRY(co_await ask_to_be_added(process_, options_, files_.ca.certificate_pem, files_.admin,
-                                         std::move(self)));
-    }
-  }
-  co_return co_await wait_for_quorum(process_, *store_, options_.peer_port);
+  membership_ = membership::make_membership(process_, consensus_, options_, files_, own_.advertised);
+  return membership_->open_store(
+      disk_, [this] { return safe_mode_.pauses(kControllersPart) || safe_mode_.pauses(kSchedulerPart); });
 }
 
 apiserver::Certificates ServerRole::certificates() const {
@@ -248,7 +213,7 @@ apiserver::ServerOptions ServerRole::server_options() {
   out.before_listening = [this] {
     return revocations_.start(api_->client_as("system:mk", {"system:masters"}));
   };
-  out.servers = group_.get();
+  out.servers = &membership_->servers();
   out.operations["snapshots"] = [keeper = snapshots_.get()](apiserver::OperationCall call) {
     return keeper->operate(std::move(call));
   };
@@ -262,10 +227,10 @@ apiserver::ServerOptions ServerRole::server_options() {
     return tokens_.operate(std::move(call));
   };
   out.operations["authorities"] = [this](apiserver::OperationCall call) {
-    return authorities_.operate(std::move(call), quorum::has_witness(store_->status().members));
+    return authorities_.operate(std::move(call), quorum::has_witness(membership_->store().status().members));
   };
   out.operations["service-account-keys"] = [this](apiserver::OperationCall call) {
-    return account_keys_.operate(std::move(call), group_->check_rsa_token_keys());
+    return account_keys_.operate(std::move(call), membership_->check_rsa_token_keys());
   };
   out.operations["nodes"] = [this](apiserver::OperationCall call) {
     return operate_on_nodes(std::move(call));
@@ -288,7 +253,7 @@ apiserver::ServerOptions ServerRole::server_options() {
 
 std::vector<std::uint64_t> ServerRole::server_ids() const {
   std::vector<std::uint64_t> out;
-  for (const auto& server : group_->list()) out.push_back(server.id);
+  for (const auto& server : membership_->servers().list()) out.push_back(server.id);
   return out;
 }
 
@@ -303,7 +268,7 @@ rt::Task<Result<void>> ServerRole::claim_node_name() {
 rt::Task<> ServerRole::use_addresses() {
   addresses_ = serving_addresses(options_, network_, own_);
   auto used = instance::renew_certificates(files_, options_, names_, addresses_, process_.now_seconds());
-  if (used.ok()) used = group_->set_host(own_.advertised);  // the quorum may depend on it
+  if (used.ok()) used = membership_->set_host(own_.advertised);  // the quorum may depend on it
   while (!started_) co_await process_.clock->sleep_for(std::chrono::seconds(1));
   if (used.ok()) used = use_certificates();
   if (!used.ok()) settings_.require_restart("its address " + own_.advertised, used.error());
@@ -315,8 +280,8 @@ rt::Task<> ServerRole::use_addresses() {
 void ServerRole::hold_virtual_ip() {
   if (!network_.virtual_ip || options_.is_copy) return;
   auto standing = [this] {
-    const auto status = store_->status();
-    if (admin_ == nullptr || status.leader == 0 || !group_->check_serving().ok())
+    const auto status = membership_->store().status();
+    if (admin_ == nullptr || status.leader == 0 || !membership_->servers().check_serving().ok())
       return proxy::Standing::kNoQuorum;
     return status.leading ? proxy::Standing::kLeader : proxy::Standing::kFollower;
   };
@@ -335,7 +300,7 @@ rt::Task<Result<api::Json>> ServerRole::operate_on_nodes(apiserver::OperationCal
 
 rt::Task<Result<api::Json>> ServerRole::operate_on_health(apiserver::OperationCall call, DiskProbe probe) {
   auto findings = co_await settings_.findings();
-  if (deleted_nodes_) std::ranges::copy(deleted_nodes_->findings(), std::back_inserter(findings));
+  std::ranges::copy(membership_->findings(), std::back_inserter(findings));
   co_return co_await report_health(process_, options_, std::move(findings), std::move(call), probe);
 }
 
@@ -370,7 +335,7 @@ Result<void> ServerRole::use_certificates() {
 void ServerRole::use_authorities() {
   auto renewed = instance::renew_certificates(files_, options_, names_, addresses_, process_.now_seconds());
   if (renewed.ok()) renewed = use_certificates();
-  if (renewed.ok()) renewed = group_->use_certificates();
+  if (renewed.ok()) renewed = membership_->use_certificates();
   if (renewed.ok()) renewed = instance::keep_tokens(files_, options_.data_dir);
   if (!renewed.ok()) settings_.require_restart("the cluster's new CAs", renewed.error());
   leader_work_->begin_anew();
@@ -382,7 +347,7 @@ std::unique_ptr<controller::Manager> ServerRole::make_controllers() {
   manager.ca_pem = files_.ca.trusted();
   manager.ca = files_.ca;
   manager.metrics = &components_.controllers();
-  manager.has_other_voters = [this] { return group_->has_other_voters(); };
+  manager.has_other_voters = [this] { return membership_->has_other_voters(); };
   const ControllerAccounts accounts(*api_, process_.loop, controllers_thread_);
   manager.aggregated_access = [accounts](const std::string& name) { return accounts.aggregated(name); };
   manager.get_metrics = accounts.aggregated("horizontal-pod-autoscaler").get;
@@ -434,7 +399,7 @@ rt::Task<Result<void>> ServerRole::start_store() {
   MK_CO_TRY(instance::restore_key_files(options_.data_dir));
   MK_CO_TRY(co_await prepare_first_start(*process_.clock, options_));
   MK_CO_TRY(close_folders(options_));
-  if (!options_.join.empty()) MK_CO_TRY(co_await fetch_secrets(process_, options_));
+  if (!options_.join.empty()) MK_CO_TRY(co_await membership::fetch_secrets(process_, options_));
   MK_CO_TRY(settings_.recall());
   is_new_cluster_ =
       !file_exists(options_.paths().cluster_id()) && !file_exists(instance::store_dir(options_));
@@ -443,42 +408,42 @@ rt::Task<Result<void>> ServerRole::start_store() {
   MK_CO_TRY(instance::forget_original_servers(options_.paths()));
   if (options_.is_copy) kLog.warn(instance::describe_copy(options_.paths()).what);
   hold_virtual_ip();
-  alerts_ = std::make_unique<ServerAlerts>(process_, options_, files_, *group_, [this] {
+  alerts_ = std::make_unique<ServerAlerts>(process_, options_, files_, membership_->servers(), [this] {
     return operate_on_health({"GET", "", nullptr}, DiskProbe::kAccess);
   });
   MK_CO_TRY(alerts_->start());
-  tasks_.spawn("follow the address", follow_addresses(*process_.clock, options_, network_, own_,
-                                                      [this] { return use_addresses(); }));
+  tasks_.spawn("follow the address", instance::follow_addresses(*process_.clock, options_, network_, own_,
+                                                                [this] { return use_addresses(); }));
   if (node_) node_->start_without_quorum();
-  MK_CO_TRY(co_await enter_cluster());
+  MK_CO_TRY(co_await membership_->enter_cluster());
   if (node_) node_->quorum_found();
   co_return ok();
 }
 
 rt::Task<> ServerRole::stop_store() {
   co_await stop_if_created(node_);  // it may have started without a quorum
-  co_await stop_if_created(store_);
-  co_await stop_if_created(group_);
+  co_await stop_if_created(membership_);
 }
 
 rt::Task<Result<void>> ServerRole::start_encryption() {
-  encrypted_ = std::make_unique<EncryptedStore>(*store_, files_.encryption_key(), end_at_once);
-  encryption_ = std::make_unique<Encryption>(process_, *store_, *encrypted_);
-  group_->set_witness_check([this] { return encryption_->protect_secrets(); });
+  encrypted_ = std::make_unique<EncryptedStore>(membership_->store(), files_.encryption_key(),
+                                                membership::end_at_once);
+  encryption_ = std::make_unique<Encryption>(process_, membership_->store(), *encrypted_);
+  membership_->set_witness_check([this] { return encryption_->protect_secrets(); });
   return encryption_->start(options_.secrets_encryption, options_.secrets_encryption_resources);
 }
 
 rt::Task<Result<void>> ServerRole::start_api() {
   snapshots_ = std::make_unique<snapshots::SnapshotKeeper>(process_, options_, files_,
-                                                           *store_);  // the API has its route
+                                                           membership_->store());  // the API has its route
   api_ = apiserver::make_api_server(process_.loop, *process_.clock, *encrypted_, server_options());
   MK_CO_TRY(co_await api_->start());
-  group_->api_started();
+  membership_->api_started();
   alerts_->api_started();
   admin_ = &api_->client_as("system:mk", {"system:masters"});
   node_names_ = std::make_unique<apiserver::NodeNames>(*admin_, *process_.clock);
   api_->add_metrics([this, store = instance::store_dir(options_)] {
-    return store_metrics(*store_, disk_, files_.server_id,
+    return store_metrics(membership_->store(), disk_, files_.server_id,
                          instance::state_size(store).value_or(0) + instance::log_size(store));
   });
   if (is_new_cluster_) MK_CO_TRY(co_await offline::permit_saved_secrets(*admin_));
@@ -512,7 +477,7 @@ rt::Task<Result<void>> ServerRole::start_backups() {
 rt::Task<Result<void>> ServerRole::start_registry() {
   registry_ = registry::make_service({process_.loop, *process_.clock, process_.pool, *admin_,
                                       options_.paths().pushed_images(),
-                                      [this] { return other_api_addresses(*group_); },
+                                      [this] { return other_api_addresses(membership_->servers()); },
                                       [this] { return admin_connection(options_, files_); }});
   registry_->start();
   co_return ok();
@@ -523,36 +488,35 @@ rt::Task<Result<void>> ServerRole::share_settings() {
   co_await tokens_.start(*admin_);
   co_await settings_.store(*admin_);
   co_await publish_mdns_setting(*admin_, options_, is_new_cluster_ && options_.join.empty());
-  flags_ = std::make_unique<ServerFlags>(process_, options_, files_, *group_);
-  flags_->start(*admin_);
+  membership_->share_flags(*admin_);
   co_return ok();
 }
 
 rt::Task<> ServerRole::stop_sharing() {
-  co_await stop_if_created(flags_);
+  co_await membership_->stop_sharing_flags();
   co_await tokens_.stop();
   co_await account_keys_.stop();
 }
 
 rt::Task<Result<void>> ServerRole::start_leader_work() {
-  deleted_nodes_ = std::make_unique<DeletedNodes>(process_, *admin_, *group_, node_name_, tasks_);
+  membership_->follow_deleted_nodes(*admin_, node_name_, tasks_);
   MK_CO_TRY(components_.listen(*api_, options_));
   Components::show(*api_, !options_.disable_scheduler, [this]() -> std::string {
-    if (const auto serving = group_->check_serving(); !serving.ok()) return serving.error().message();
-    return store_->status().leader != 0 ? "" : "no leader: a quorum of servers is unreachable";
+    if (const auto serving = membership_->servers().check_serving(); !serving.ok())
+      return serving.error().message();
+    return membership_->store().status().leader != 0 ? "" : "no leader: a quorum of servers is unreachable";
   });
   write_join_url(options_, own_, api_->port());
   MK_CO_TRY(write_admin_kubeconfigs(options_, files_, api_->port()));
   leader_work_ = std::make_unique<LeaderWork>(
       process_.loop.executor(), controllers_thread_.thread, [this] { return make_controllers(); },
       scheduler_thread_.thread, [this] { return make_scheduler(); });
-  store_->set_leading_changed([this](bool leading) {
-    group_->leading_changed();
+  membership_->set_leading_changed([this](bool leading) {
     encryption_->leading_changed();
     leader_work_->set_leading(leading);
   });
   encryption_->leading_changed();
-  leader_work_->start(store_->status().leading);
+  leader_work_->start(membership_->store().status().leading);
   co_return ok();
 }
 
@@ -570,11 +534,9 @@ rt::Task<Result<void>> ServerRole::start_node() {
 }
 
 rt::Task<Result<void>> ServerRole::start_maintenance() {
-  if (!options_.join.empty())
-    tasks_.spawn("check --join",
-                 check_join_address(process_, options_, files_, [this] { return server_ids().size() == 1; }));
+  if (!options_.join.empty()) tasks_.spawn("check --join", membership_->check_join_address());
   tasks_.spawn("keep certificates", keep_certificates());
-  authorities_.start(*admin_, [this] { return store_->status().leading; });
+  authorities_.start(*admin_, [this] { return membership_->store().status().leading; });
   MK_CO_TRY(apply_manifests(*admin_));
   tasks_.spawn("safe mode", safe_mode_.run([this] { leader_work_->begin_anew(); }));
   started_ = true;

@@ -4,10 +4,10 @@
 
 #include "mk/alerts/service.h"
 #include "mk/apiserver/operations.h"
+#include "mk/apiserver/servers.h"
 #include "mk/instance/options.h"
 #include "mk/instance/process.h"
 #include "mk/instance/server_files.h"
-#include "server_group.h"
 
 namespace mk::node {
 
@@ -20,7 +20,7 @@ class ServerAlerts : private alerts::Server {
   using Health = std::function<rt::Task<Result<api::Json>>()>;
 
   ServerAlerts(instance::Process& process, const instance::Options& options,
-               const instance::ServerFiles& files, const ServerGroup& servers, Health health)
+               const instance::ServerFiles& files, const apiserver::Servers& servers, Health health)
       : process_(process), options_(options), files_(files), servers_(servers), health_(std::move(health)) {}
 
   Result<void> start();
@@ -38,7 +38,7 @@ class ServerAlerts : private alerts::Server {
   instance::Process& process_;
   const instance::Options& options_;
   const instance::ServerFiles& files_;
-  const ServerGroup& servers_;
+  const apiserver::Servers& servers_;
   const Health health_;
   bool has_api_ = false;
   std::unique_ptr<alerts::Service> service_;

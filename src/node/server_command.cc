@@ -9,12 +9,12 @@
 #include "mk/base/user_namespace.h"
 #include "mk/instance/server_files.h"
 #include "mk/instance/witness_files.h"
+#include "mk/membership/membership.h"
 #include "mk/node/commands.h"
 #include "mk/rootless/rootless.h"
 #include "mk/snapshots/snapshots.h"
 #include "removal.h"
 #include "server.h"
-#include "witness.h"
 
 // `mk server`: chooses what the flags ask for, and prepares the process for a server.
 namespace mk::node {
@@ -25,7 +25,7 @@ int run_server(instance::Options options) {
     return 2;
   }
   publish_faults();
-  if (options.witness) return run_witness(std::move(options));
+  if (options.witness) return membership::run_witness(std::move(options));
   if (options.cluster_reset) return snapshots::reset_cluster(std::move(options));
   if (!options.cluster_reset_restore_path.empty()) {
     std::fputs("mk: --cluster-reset-restore-path needs --cluster-reset\n", stderr);

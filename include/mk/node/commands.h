@@ -9,8 +9,6 @@ int run_server(instance::Options options);
 int run_agent(instance::Options options);
 // Stops what a server or agent with this data directory left behind: pods, mounts, interfaces, rules.
 int clean_up(instance::Options options);
-// Sets aside the membership of a stopped server, witness or agent, so that it can join a cluster.
-int leave(instance::Options options);
 // Ends the pods that a stopped mk has left running, in their grace period: the machine shuts down.
 int stop_pods(instance::Options options);
 

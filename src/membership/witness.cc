@@ -1,25 +1,23 @@
-#include "witness.h"
-
 #include <algorithm>
 #include <cstdio>
 
-#include "component_manager.h"
-#include "health/server_reports.h"
 #include "mk/base/advice.h"
 #include "mk/base/files.h"
 #include "mk/base/ip.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
+#include "mk/instance/follow_addresses.h"
 #include "mk/instance/host.h"
 #include "mk/instance/witness_files.h"
+#include "mk/membership/membership.h"
 #include "mk/net/client.h"
 #include "mk/quorum/reset.h"
 #include "mk/snapshots/store_recovery.h"
-#include "server_address.h"
 #include "server_group.h"
 #include "server_join.h"
+#include "store_state.h"
 
-namespace mk::node {
+namespace mk::membership {
 namespace {
 
 constexpr Log kLog("node");
@@ -64,8 +62,8 @@ rt::Task<Result<void>> WitnessRole::start() {
   group_ = std::make_unique<ServerGroup>(process_, consensus_, options_, files_, own_.advertised);
   MK_CO_TRY(open_store());
   MK_CO_TRY(group_->listen());
-  tasks_.spawn("follow the address", follow_addresses(*process_.clock, options_, network_, own_,
-                                                      [this] { return announce_address(); }));
+  tasks_.spawn("follow the address", instance::follow_addresses(*process_.clock, options_, network_, own_,
+                                                                [this] { return announce_address(); }));
   if (!group_->is_member() && !store_->status().rebuilding) MK_CO_TRY(co_await ask_to_join());
   MK_CO_TRY(co_await wait_for_quorum(process_, *store_, options_.peer_port));
   if (!options_.token.empty())
@@ -78,8 +76,8 @@ rt::Task<Result<void>> WitnessRole::start() {
 
 rt::Task<> WitnessRole::stop() {
   co_await tasks_.stop();
-  co_await stop_if_created(store_);
-  co_await stop_if_created(group_);
+  if (store_) co_await store_->stop();
+  if (group_) co_await group_->stop();
 }
 
 // A witness has no address ranges, so the address in --join decides its family.
@@ -175,4 +173,4 @@ int run_witness(instance::Options options) {
   return instance::run(process, role);
 }
 
-}  // namespace mk::node
+}  // namespace mk::membership

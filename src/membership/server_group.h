@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "health/health_monitor.h"
+#include "health_monitor.h"
 #include "mk/apiserver/servers.h"
 #include "mk/instance/component_thread.h"
 #include "mk/instance/options.h"
@@ -20,7 +20,7 @@
 #include "mk/rt/group.h"
 #include "peer_finder.h"
 
-namespace mk::node {
+namespace mk::membership {
 
 // Fails unless a majority of the voters other than `id` votes and stores entries, and one of those is no
 // witness.
@@ -120,4 +120,4 @@ class ServerGroup : public apiserver::Servers, public quorum::Links {
   rt::Group group_;
 };
 
-}  // namespace mk::node
+}  // namespace mk::membership

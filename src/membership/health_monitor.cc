@@ -1,10 +1,10 @@
-#include "health/health_monitor.h"
+#include "health_monitor.h"
 
-#include "health/server_reports.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
+#include "mk/membership/membership.h"
 
-namespace mk::node {
+namespace mk::membership {
 namespace {
 
 constexpr Log kLog("node");
@@ -78,4 +78,4 @@ rt::Task<> HealthMonitor::hand_over(quorum::ServerId to) {
   if (!moved.ok()) kLog.warn("cannot hand over the leadership", "to", to, "error", moved.error().message());
 }
 
-}  // namespace mk::node
+}  // namespace mk::membership

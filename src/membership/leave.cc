@@ -4,12 +4,12 @@
 
 #include "mk/base/files.h"
 #include "mk/instance/health_notes.h"
-#include "mk/node/commands.h"
+#include "mk/membership/membership.h"
 #include "mk/store/disk.h"
 
 // `mk leave`. The data directory also holds volumes, images and the mounts of pods, so no advice of mk asks
 // an operator to delete it or its agent directory.
-namespace mk::node {
+namespace mk::membership {
 namespace {
 
 // Returns where the directory is now. It may hold the last copy of a cluster and of its snapshots.
@@ -58,4 +58,4 @@ int leave(instance::Options options) {
   return left.ok() ? 0 : 1;
 }
 
-}  // namespace mk::node
+}  // namespace mk::membership

@@ -8,10 +8,11 @@
 #include "mk/client/https_client.h"
 #include "mk/instance/cluster_secrets.h"
 #include "mk/instance/join.h"
+#include "mk/membership/membership.h"
 #include "mk/net/client.h"
 #include "mk/rt/backoff.h"
 
-namespace mk::node {
+namespace mk::membership {
 
 namespace {
 
@@ -95,4 +96,4 @@ rt::Task<> check_join_address(instance::Process& process, const instance::Option
   }
 }
 
-}  // namespace mk::node
+}  // namespace mk::membership

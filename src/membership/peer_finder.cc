@@ -18,7 +18,7 @@
 #include "mk/quorum/witness.h"
 #include "mk/rt/all.h"
 
-namespace mk::node {
+namespace mk::membership {
 namespace {
 
 constexpr Log kLog("node");
@@ -195,4 +195,4 @@ rt::Task<> PeerFinder::ask_former_member(quorum::Peer member, std::vector<std::s
     running.push_back(host_of(member.address));
 }
 
-}  // namespace mk::node
+}  // namespace mk::membership

@@ -11,7 +11,7 @@
 #include "mk/rt/event.h"
 #include "mk/rt/group.h"
 
-namespace mk::node {
+namespace mk::membership {
 
 // Runs quorum::ClusterHealth, logs its changes, and hands the leadership to a healthier server. Only the
 // consensus thread calls it, except where a comment says otherwise.
@@ -65,4 +65,4 @@ class HealthMonitor : private quorum::ClusterHealth::Environment {
   rt::Group tasks_;
 };
 
-}  // namespace mk::node
+}  // namespace mk::membership

@@ -4,7 +4,7 @@
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
 
-namespace mk::node {
+namespace mk::membership {
 
 using api::JsonObject;
 
@@ -97,4 +97,4 @@ void ServerFlags::learn(const api::Object& told) {
   servers_.set_flags(std::move(all));
 }
 
-}  // namespace mk::node
+}  // namespace mk::membership

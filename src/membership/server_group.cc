@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "health/server_reports.h"
 #include "mk/base/ip.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
@@ -11,13 +10,14 @@
 #include "mk/instance/cluster_copy.h"
 #include "mk/instance/cluster_secrets.h"
 #include "mk/instance/cluster_settings.h"
+#include "mk/membership/membership.h"
 #include "mk/pki/jwt.h"
 #include "mk/quorum/cross_thread_store.h"
 #include "mk/quorum/reset.h"
 #include "mk/quorum/witness.h"
 #include "mk/snapshots/store_recovery.h"
 
-namespace mk::node {
+namespace mk::membership {
 
 namespace {
 
@@ -436,4 +436,4 @@ rt::Task<> ServerGroup::keep_address_known() {
   }
 }
 
-}  // namespace mk::node
+}  // namespace mk::membership

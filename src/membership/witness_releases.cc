@@ -8,7 +8,7 @@
 #include "mk/base/version.h"
 #include "mk/quorum/witness.h"
 
-namespace mk::node {
+namespace mk::membership {
 
 void WitnessReleases::check(const quorum::PeerLinks& links) {
   std::set<std::string> behind;
@@ -31,4 +31,4 @@ void WitnessReleases::check(const quorum::PeerLinks& links) {
   behind_ = std::move(behind);
 }
 
-}  // namespace mk::node
+}  // namespace mk::membership

@@ -11,7 +11,7 @@
 #include "mk/rt/group.h"
 #include "server_group.h"
 
-namespace mk::node {
+namespace mk::membership {
 
 // Servers tell each other what their flags say for the whole cluster, in a ConfigMap of kube-system that a
 // server alone does not have. Where they differ the log says so, and `mk members` (ServerGroup::list).
@@ -38,4 +38,4 @@ class ServerFlags {
   rt::Group group_;
 };
 
-}  // namespace mk::node
+}  // namespace mk::membership

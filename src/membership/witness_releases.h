@@ -6,7 +6,7 @@
 #include "mk/base/problems.h"
 #include "mk/quorum/peer_links.h"
 
-namespace mk::node {
+namespace mk::membership {
 
 // Reports the connected witnesses that run an earlier release than this server. A witness has no Node, so no
 // Plan upgrades it.
@@ -19,4 +19,4 @@ class WitnessReleases {
   std::set<std::string> behind_;  // their ids
 };
 
-}  // namespace mk::node
+}  // namespace mk::membership

@@ -13,7 +13,7 @@
 #include "mk/rt/group.h"
 #include "witness_releases.h"
 
-namespace mk::node {
+namespace mk::membership {
 
 // Exchanges the status of mk/quorum/peer_status.h with other servers, outside the consensus. It finds members
 // that have moved, learns that a reset has replaced this cluster, and notes for `mk doctor` the best source
@@ -59,4 +59,4 @@ class PeerFinder {
   rt::Group tasks_;
 };
 
-}  // namespace mk::node
+}  // namespace mk::membership

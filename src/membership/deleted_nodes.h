@@ -11,7 +11,7 @@
 #include "mk/doctor/doctor.h"
 #include "server_group.h"
 
-namespace mk::node {
+namespace mk::membership {
 
 // Makes `kubectl delete node` free the node's name and remove its server from the cluster. A missing Node
 // alone proves nothing, so the leader first records in the name's claim that the Node has existed. When the
@@ -50,4 +50,4 @@ class DeletedNodes {
   std::uint64_t changes_ = 0;
 };
 
-}  // namespace mk::node
+}  // namespace mk::membership

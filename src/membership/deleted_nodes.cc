@@ -6,7 +6,7 @@
 #include "mk/base/finding_reasons.h"
 #include "mk/base/log.h"
 
-namespace mk::node {
+namespace mk::membership {
 namespace {
 
 constexpr Log kLog("node");
@@ -167,4 +167,4 @@ Result<void> DeletedNodes::check_removal(std::uint64_t server, Pending& pending)
   return Error(Reason::kConflict, "it is removed once it has been unreachable for 30 seconds");
 }
 
-}  // namespace mk::node
+}  // namespace mk::membership

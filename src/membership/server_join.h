@@ -8,12 +8,9 @@
 #include "mk/instance/server_files.h"
 #include "mk/pki/certificate.h"
 
-namespace mk::node {
+namespace mk::membership {
 
-// Asks options.join for what the cluster's servers share, and keeps it (take_secrets). With a data directory
-// that has it already, asks nobody. Waits for a server that is not there yet.
-rt::Task<Result<void>> fetch_secrets(instance::Process& process, instance::Options& options);
-// The same without keeping anything: the text of share_secrets().
+// fetch_secrets() without keeping anything: the text of share_secrets().
 rt::Task<Result<std::string>> request_secrets(instance::Process& process, const instance::Options& options);
 
 // Asks options.join to take this server in; `admin` is a certificate for system:masters.
@@ -25,4 +22,4 @@ rt::Task<Result<void>> ask_to_be_added(instance::Process& process, const instanc
 rt::Task<> check_join_address(instance::Process& process, const instance::Options& options,
                               const instance::ServerFiles& files, std::function<bool()> is_alone);
 
-}  // namespace mk::node
+}  // namespace mk::membership

@@ -17,7 +17,7 @@ TEST_CASE("a server may be removed only if a majority of the other voters works"
       server.stores = each != 'F';
       server.witness = each == 'W';
     }
-    return node::check_quorum_without(servers, 1).ok();
+    return membership::check_quorum_without(servers, 1).ok();
   };
   for (const char* members : {"VV", "VVV", "vVV", "LV", "VVVv", "vVVVv", "FVV", "vVW", "WVV"})
     CHECK(may_remove(members));
