@@ -48,6 +48,8 @@ add_subdirectory(backup)
 add_subdirectory(rootless)
 add_subdirectory(membership)
 # floor 10
-add_subdirectory(node)
+add_subdirectory(credentials)
 # floor 11
+add_subdirectory(node)
+# floor 12
 add_subdirectory(cmd)

@@ -1,16 +1,12 @@
 #include "server.h"
 
-#include "account_key_keeper.h"
-#include "admin_kubeconfig.h"
 #include "api_options.h"
-#include "authority_keeper.h"
 #include "closed_folders.h"
 #include "cluster_network.h"
 #include "component_manager.h"
 #include "components.h"
 #include "controller_accounts.h"
 #include "controller_options.h"
-#include "encryption/encryption.h"
 #include "first_start.h"
 #include "health/safe_mode.h"
 #include "health/server_reports.h"
@@ -27,6 +23,7 @@
 #include "mk/base/retried_work.h"
 #include "mk/base/strings.h"
 #include "mk/base/user_namespace.h"
+#include "mk/credentials/credentials.h"
 #include "mk/instance/cluster_copy.h"
 #include "mk/instance/cluster_secrets.h"
 #include "mk/instance/component_thread.h"
@@ -45,7 +42,6 @@
 #include "mk/membership/membership.h"
 #include "mk/proxy/virtual_ip.h"
 #include "mk/quorum/replicated_store.h"
-#include "mk/quorum/witness.h"
 #include "mk/registry/registry.h"
 #include "mk/rootless/rootless.h"
 #include "mk/rt/group.h"
@@ -53,7 +49,6 @@
 #include "mk/snapshots/keeper.h"
 #include "mk/snapshots/mirror_records.h"
 #include "mk/snapshots/store_recovery.h"
-#include "revocation_keeper.h"
 #include "server_address.h"
 #include "server_alerts.h"
 #include "server_console.h"
@@ -62,7 +57,6 @@
 #include "serving_names.h"
 #include "store_metrics.h"
 #include "throwaway/simulated_nodes.h"
-#include "token_keeper.h"
 
 namespace mk::node {
 namespace {
@@ -80,7 +74,6 @@ class ServerRole : public instance::Role {
  private:
   Result<void> prepare();
   rt::Task<Result<void>> start_store();
-  rt::Task<Result<void>> start_encryption();
   rt::Task<Result<void>> start_api();
   rt::Task<Result<void>> publish_ports();
   rt::Task<Result<void>> start_snapshots();
@@ -103,10 +96,7 @@ class ServerRole : public instance::Role {
   rt::Task<Result<api::Json>> operate_on_nodes(apiserver::OperationCall call);
   rt::Task<Result<api::Json>> operate_on_health(apiserver::OperationCall call, DiskProbe probe);
   std::vector<std::uint64_t> server_ids() const;
-  rt::Task<> keep_certificates();
-  Result<void> use_certificates();
-  void use_authorities();
-  apiserver::Certificates certificates() const;
+  credentials::Credentials::Listener credentials_listener();
 
   instance::Process& process_;
   instance::Options options_;
@@ -116,26 +106,21 @@ class ServerRole : public instance::Role {
       scheduler_thread_{process_, "scheduler"}, node_thread_{process_, "node"};
   std::string node_name_;
   instance::OwnAddresses own_;
-  std::vector<std::string> names_, addresses_;  // of the serving certificate
   instance::NetworkSettings network_;
   apiserver::AuditOptions audit_;
   apiserver::AccessOptions access_;
   controller::ManagerOptions controllers_;
-  instance::ServerFiles files_;
+  const std::unique_ptr<credentials::Credentials> credentials_ =
+      credentials::make_credentials(process_, options_);
+  const instance::ServerFiles& files_ = credentials_->files();
   ServerSettings settings_{options_, network_, files_};
   store::CountingDisk disk_{store::make_real_disk()};
   Components components_{*process_.clock, "127.0.0.1:" + std::to_string(options_.https_listen_port)};
   std::unique_ptr<membership::Membership> membership_;
-  std::unique_ptr<EncryptedStore> encrypted_;  // before the replicated store, for the API
-  std::unique_ptr<Encryption> encryption_;
   std::unique_ptr<snapshots::SnapshotKeeper> snapshots_;
   std::unique_ptr<backup::Service> backups_;
   std::unique_ptr<registry::Service> registry_;
   std::unique_ptr<ServerAlerts> alerts_;
-  TokenKeeper tokens_{process_, files_, options_.data_dir};
-  RevocationKeeper revocations_{process_, options_.paths()};
-  AuthorityKeeper authorities_{process_, files_, options_.data_dir, [this] { use_authorities(); }};
-  AccountKeyKeeper account_keys_{process_, files_.account_keys, options_.data_dir};
   std::unique_ptr<ServerConsole> console_;  // nullptr: there is none
   std::unique_ptr<apiserver::ApiServer> api_;
   std::unique_ptr<rootless::RootlessNetwork> rootless_;  // nullptr without --rootless
@@ -177,41 +162,25 @@ Result<void> ServerRole::prepare() {
   MK_ASSIGN(own_, instance::choose_addresses(options_, network_));
   if (instance::is_every_address(options_.bind_address))
     options_.bind_address = instance::every_address(network_.cluster);
-  names_ = serving_names(options_, node_name_);
-  addresses_ = serving_addresses(options_, network_, own_);
-  auto files = instance::load_server_files(options_, names_, addresses_, process_.now_seconds());
-  if (!files.ok()) return std::move(files).error().wrap("cannot use the data directory " + options_.data_dir);
-  files_ = std::move(files).value();
+  MK_TRY(
+      credentials_->load(serving_names(options_, node_name_), serving_addresses(options_, network_, own_)));
   MK_ASSIGN(console_, ServerConsole::make(process_, options_, files_));
   membership_ = membership::make_membership(process_, consensus_, options_, files_, own_.advertised);
   return membership_->open_store(
       disk_, [this] { return safe_mode_.pauses(kControllersPart) || safe_mode_.pauses(kSchedulerPart); });
 }
 
-apiserver::Certificates ServerRole::certificates() const {
-  apiserver::Certificates out;
-  out.identity.certificate = files_.serving;
-  out.identity.client_ca_pem = files_.client_cas();
-  out.ca = files_.ca;
-  out.older_cas = files_.ca.older;
-  out.kubelet_client = files_.kubelet_client;
-  return out;
-}
-
 apiserver::ServerOptions ServerRole::server_options() {
   apiserver::ServerOptions out = api_options(options_, network_);
-  static_cast<apiserver::Certificates&>(out) = certificates();
+  credentials_->configure(out);
   out.advertise_address = own_.advertised;
   out.audit = audit_;
   out.access = access_;
   ClusterNetwork for_agents = ClusterNetwork::of(options_);
   for_agents.always_pulls_images = access_.admission.always_pulls_images();
   out.agent_settings = for_agents.labels();
-  out.service_account_keys = files_.account_keys.all();
-  out.sealing_secret = files_.encryption_secret;
-  out.join_tokens = &tokens_.tokens();
   out.before_listening = [this] {
-    return revocations_.start(api_->client_as("system:mk", {"system:masters"}));
+    return credentials_->start_revocations(api_->client_as("system:mk", {"system:masters"}));
   };
   out.servers = &membership_->servers();
   out.operations["snapshots"] = [keeper = snapshots_.get()](apiserver::OperationCall call) {
@@ -219,18 +188,6 @@ apiserver::ServerOptions ServerRole::server_options() {
   };
   out.operations["backup"] = [this](apiserver::OperationCall call) {
     return backup::operate(backups_.get(), std::move(call));
-  };
-  out.operations["encryption"] = [encryption = encryption_.get()](apiserver::OperationCall call) {
-    return encryption->operate(std::move(call));
-  };
-  out.operations["tokens"] = [this](apiserver::OperationCall call) {
-    return tokens_.operate(std::move(call));
-  };
-  out.operations["authorities"] = [this](apiserver::OperationCall call) {
-    return authorities_.operate(std::move(call), quorum::has_witness(membership_->store().status().members));
-  };
-  out.operations["service-account-keys"] = [this](apiserver::OperationCall call) {
-    return account_keys_.operate(std::move(call), membership_->check_rsa_token_keys());
   };
   out.operations["nodes"] = [this](apiserver::OperationCall call) {
     return operate_on_nodes(std::move(call));
@@ -266,11 +223,10 @@ rt::Task<Result<void>> ServerRole::claim_node_name() {
 }
 
 rt::Task<> ServerRole::use_addresses() {
-  addresses_ = serving_addresses(options_, network_, own_);
-  auto used = instance::renew_certificates(files_, options_, names_, addresses_, process_.now_seconds());
+  auto used = credentials_->set_addresses(serving_addresses(options_, network_, own_));
   if (used.ok()) used = membership_->set_host(own_.advertised);  // the quorum may depend on it
   while (!started_) co_await process_.clock->sleep_for(std::chrono::seconds(1));
-  if (used.ok()) used = use_certificates();
+  if (used.ok()) used = credentials_->use_certificates();
   if (!used.ok()) settings_.require_restart("its address " + own_.advertised, used.error());
   api_->set_advertise_address(own_.advertised);
   write_join_url(options_, own_, api_->port());
@@ -304,41 +260,17 @@ rt::Task<Result<api::Json>> ServerRole::operate_on_health(apiserver::OperationCa
   co_return co_await report_health(process_, options_, std::move(findings), std::move(call), probe);
 }
 
-// Certificates end while mk runs, and clocks are corrected.
-rt::Task<> ServerRole::keep_certificates() {
-  RetriedWork work("node", "CertificateRenewalFailed",
-                   "cannot renew this server's certificates, which expire soon");
-
-  for (;;) {
-    co_await process_.clock->sleep_for(std::chrono::seconds(30));
-    if (!instance::wants_renewal(files_, process_.now_seconds())) continue;
-    const std::string before = files_.serving.certificate_pem;
-    auto renewed = instance::renew_certificates(files_, options_, names_, addresses_, process_.now_seconds());
-    if (renewed.ok() && files_.serving.certificate_pem == before) continue;  // the CA ends soon
-    if (renewed.ok()) renewed = use_certificates();
-    work.record(renewed);
-  }
-}
-
-Result<void> ServerRole::use_certificates() {
-  if (console_) console_->trust(files_.ca.trusted());
-  MK_TRY(api_->set_certificates(certificates()));
-  if (node_) MK_TRY(node_->use_certificates());
-  MK_TRY(write_admin_kubeconfigs(options_, files_, api_->port()));
-  MK_ASSIGN(const auto info, pki::parse_certificate(files_.serving.certificate_pem));
-  const rt::WallTime until{std::chrono::seconds(info.not_after)};
-  kLog.info("this server's certificates were renewed", "until", rt::format_time(until));
-  return ok();
-}
-
-// What was signed by the CAs before them is made anew, and so is what the controllers publish.
-void ServerRole::use_authorities() {
-  auto renewed = instance::renew_certificates(files_, options_, names_, addresses_, process_.now_seconds());
-  if (renewed.ok()) renewed = use_certificates();
-  if (renewed.ok()) renewed = membership_->use_certificates();
-  if (renewed.ok()) renewed = instance::keep_tokens(files_, options_.data_dir);
-  if (!renewed.ok()) settings_.require_restart("the cluster's new CAs", renewed.error());
-  leader_work_->begin_anew();
+credentials::Credentials::Listener ServerRole::credentials_listener() {
+  credentials::Credentials::Listener out;
+  out.certificates_changed = [this] {
+    if (console_) console_->trust(files_.ca.trusted());
+    return node_ ? node_->use_certificates() : ok();
+  };
+  out.authorities_changed = [this](const Result<void>& used) {
+    if (!used.ok()) settings_.require_restart("the cluster's new CAs", used.error());
+    leader_work_->begin_anew();  // the controllers publish the CAs
+  };
+  return out;
 }
 
 std::unique_ptr<controller::Manager> ServerRole::make_controllers() {
@@ -370,9 +302,10 @@ std::unique_ptr<scheduler::Scheduler> ServerRole::make_scheduler() {
 rt::Task<Result<void>> ServerRole::start() {
   return manager_.start({
       {"store", [this] { return start_store(); }, [this] { return stop_store(); }},
-      {"encryption", [this] { return start_encryption(); }, [this] { return encryption_->stop(); }},
-      {"mirror records", [this] { return snapshots::renew_mirror_records(*encrypted_, options_.paths()); },
-       nullptr},
+      {"encryption", [this] { return credentials_->start_encryption(*membership_); },
+       [this] { return credentials_->stop_encryption(); }},
+      {"mirror records",
+       [this] { return snapshots::renew_mirror_records(credentials_->store(), options_.paths()); }, nullptr},
       {"API server", [this] { return start_api(); }, [this] { return stop_api(); }},
       {"host ports", [this] { return publish_ports(); }, [this] { return stop_if_created(rootless_); }},
       {"snapshots", [this] { return start_snapshots(); }, [this] { return snapshots_->stop(); }},
@@ -382,7 +315,8 @@ rt::Task<Result<void>> ServerRole::start() {
       {"controllers", [this] { return start_leader_work(); },
        [this] { return stop_if_created(leader_work_); }},
       {"node", [this] { return start_node(); }, [this] { return stop_if_created(node_); }},
-      {"maintenance", [this] { return start_maintenance(); }, [this] { return authorities_.stop(); }},
+      {"maintenance", [this] { return start_maintenance(); },
+       [this] { return credentials_->stop_renewal(); }},
   });
 }
 
@@ -425,18 +359,10 @@ rt::Task<> ServerRole::stop_store() {
   co_await stop_if_created(membership_);
 }
 
-rt::Task<Result<void>> ServerRole::start_encryption() {
-  encrypted_ = std::make_unique<EncryptedStore>(membership_->store(), files_.encryption_key(),
-                                                membership::end_at_once);
-  encryption_ = std::make_unique<Encryption>(process_, membership_->store(), *encrypted_);
-  membership_->set_witness_check([this] { return encryption_->protect_secrets(); });
-  return encryption_->start(options_.secrets_encryption, options_.secrets_encryption_resources);
-}
-
 rt::Task<Result<void>> ServerRole::start_api() {
   snapshots_ = std::make_unique<snapshots::SnapshotKeeper>(process_, options_, files_,
                                                            membership_->store());  // the API has its route
-  api_ = apiserver::make_api_server(process_.loop, *process_.clock, *encrypted_, server_options());
+  api_ = apiserver::make_api_server(process_.loop, *process_.clock, credentials_->store(), server_options());
   MK_CO_TRY(co_await api_->start());
   membership_->api_started();
   alerts_->api_started();
@@ -451,7 +377,7 @@ rt::Task<Result<void>> ServerRole::start_api() {
 }
 
 rt::Task<> ServerRole::stop_api() {
-  co_await revocations_.stop();
+  co_await credentials_->stop_revocations();
   co_await api_->stop();
 }
 
@@ -484,8 +410,7 @@ rt::Task<Result<void>> ServerRole::start_registry() {
 }
 
 rt::Task<Result<void>> ServerRole::share_settings() {
-  co_await account_keys_.start(*api_, *admin_, files_.encryption_key());
-  co_await tokens_.start(*admin_);
+  co_await credentials_->start_sharing(*api_, *admin_);
   co_await settings_.store(*admin_);
   co_await publish_mdns_setting(*admin_, options_, is_new_cluster_ && options_.join.empty());
   membership_->share_flags(*admin_);
@@ -494,8 +419,7 @@ rt::Task<Result<void>> ServerRole::share_settings() {
 
 rt::Task<> ServerRole::stop_sharing() {
   co_await membership_->stop_sharing_flags();
-  co_await tokens_.stop();
-  co_await account_keys_.stop();
+  co_await credentials_->stop_sharing();
 }
 
 rt::Task<Result<void>> ServerRole::start_leader_work() {
@@ -507,15 +431,15 @@ rt::Task<Result<void>> ServerRole::start_leader_work() {
     return membership_->store().status().leader != 0 ? "" : "no leader: a quorum of servers is unreachable";
   });
   write_join_url(options_, own_, api_->port());
-  MK_CO_TRY(write_admin_kubeconfigs(options_, files_, api_->port()));
+  MK_CO_TRY(credentials_->write_kubeconfigs());
   leader_work_ = std::make_unique<LeaderWork>(
       process_.loop.executor(), controllers_thread_.thread, [this] { return make_controllers(); },
       scheduler_thread_.thread, [this] { return make_scheduler(); });
   membership_->set_leading_changed([this](bool leading) {
-    encryption_->leading_changed();
+    credentials_->leading_changed();
     leader_work_->set_leading(leading);
   });
-  encryption_->leading_changed();
+  credentials_->leading_changed();
   leader_work_->start(membership_->store().status().leading);
   co_return ok();
 }
@@ -535,8 +459,7 @@ rt::Task<Result<void>> ServerRole::start_node() {
 
 rt::Task<Result<void>> ServerRole::start_maintenance() {
   if (!options_.join.empty()) tasks_.spawn("check --join", membership_->check_join_address());
-  tasks_.spawn("keep certificates", keep_certificates());
-  authorities_.start(*admin_, [this] { return membership_->store().status().leading; });
+  credentials_->start_renewal(*admin_, credentials_listener());
   MK_CO_TRY(apply_manifests(*admin_));
   tasks_.spawn("safe mode", safe_mode_.run([this] { leader_work_->begin_anew(); }));
   started_ = true;

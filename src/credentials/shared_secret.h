@@ -9,7 +9,7 @@
 #include "mk/instance/process.h"
 #include "mk/rt/group.h"
 
-namespace mk::instance {
+namespace mk::credentials {
 
 // What all servers of a cluster know and may change while they run: a Secret of kube-system, sealed so that
 // only servers read it.
@@ -24,7 +24,7 @@ class SharedSecret {
     std::string version;  // of the Secret; "": there is none
   };
 
-  SharedSecret(Process& process, client::Client& admin, Name name, std::string key);
+  SharedSecret(instance::Process& process, client::Client& admin, Name name, std::string key);
 
   rt::Task<Result<Value>> read();
   // In place of what had this version. kConflict, kAlreadyExists: another server was first.
@@ -35,11 +35,11 @@ class SharedSecret {
  private:
   api::Json open(const api::Object& secret) const;
 
-  Process& process_;
+  instance::Process& process_;
   client::Client& admin_;
   const Name name_;
   const std::string key_;
   std::unique_ptr<client::Informer> informer_;
 };
 
-}  // namespace mk::instance
+}  // namespace mk::credentials

@@ -6,11 +6,11 @@
 #include "mk/pki/jwt.h"
 #include "node_versions.h"
 
-namespace mk::node {
+namespace mk::credentials {
 namespace {
 
 constexpr Log kLog("node");
-constexpr instance::SharedSecret::Name kAccountKeysSecret{"service-account-keys", "mk service account keys"};
+constexpr SharedSecret::Name kAccountKeysSecret{"service-account-keys", "mk service account keys"};
 
 }  // namespace
 
@@ -22,8 +22,7 @@ rt::Task<> AccountKeyKeeper::start(apiserver::ApiServer& api, client::Client& ad
                                    std::string sealing_key) {
   api_ = &api;
   admin_ = &admin;
-  secret_ =
-      std::make_unique<instance::SharedSecret>(process_, admin, kAccountKeysSecret, std::move(sealing_key));
+  secret_ = std::make_unique<SharedSecret>(process_, admin, kAccountKeysSecret, std::move(sealing_key));
   const auto agreed = co_await agree();
   if (!agreed.ok()) group_.spawn("agree on the service account keys", keep_trying());
   secret_->follow(group_, [this](const api::Json& json) { take(json); });
@@ -105,4 +104,4 @@ rt::Task<Result<api::Json>> AccountKeyKeeper::operate(apiserver::OperationCall c
   co_return api::Json(std::move(out));
 }
 
-}  // namespace mk::node
+}  // namespace mk::credentials

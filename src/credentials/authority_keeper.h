@@ -7,10 +7,10 @@
 #include "mk/apiserver/operations.h"
 #include "mk/instance/process.h"
 #include "mk/instance/server_files.h"
-#include "mk/instance/shared_secret.h"
 #include "mk/rt/group.h"
+#include "shared_secret.h"
 
-namespace mk::node {
+namespace mk::credentials {
 
 // The cluster's CAs, which are replaced while it runs: all servers have the same at once, and one that was
 // away when it comes back.
@@ -40,8 +40,8 @@ class AuthorityKeeper {
   const std::string data_dir_;
   const std::function<void()> changed_;
   client::Client* admin_ = nullptr;
-  std::unique_ptr<instance::SharedSecret> secret_;
+  std::unique_ptr<SharedSecret> secret_;
   rt::Group group_;
 };
 
-}  // namespace mk::node
+}  // namespace mk::credentials

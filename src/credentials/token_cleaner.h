@@ -3,7 +3,7 @@
 #include "mk/client/informer.h"
 #include "mk/rt/event.h"
 
-namespace mk::node {
+namespace mk::credentials {
 
 // Deletes the Secret of a bootstrap token when the token expires, as Kubernetes' token cleaner does.
 class TokenCleaner {
@@ -25,4 +25,4 @@ class TokenCleaner {
   rt::Event changed_;
 };
 
-}  // namespace mk::node
+}  // namespace mk::credentials

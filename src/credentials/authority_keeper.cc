@@ -5,12 +5,12 @@
 #include "mk/base/retried_work.h"
 #include "node_versions.h"
 
-namespace mk::node {
+namespace mk::credentials {
 
 namespace {
 
 constexpr Log kLog("node");
-constexpr instance::SharedSecret::Name kAuthoritiesSecret{"authorities", "mk authorities"};
+constexpr SharedSecret::Name kAuthoritiesSecret{"authorities", "mk authorities"};
 constexpr std::int64_t kReplaceBefore = std::int64_t{2} * 365 * 86400;
 constexpr rt::Duration kAgreeAgain = std::chrono::seconds(10), kLookForEnd = std::chrono::hours(1);
 
@@ -30,8 +30,7 @@ AuthorityKeeper::AuthorityKeeper(instance::Process& process, instance::ServerFil
 
 void AuthorityKeeper::start(client::Client& admin, std::function<bool()> leads) {
   admin_ = &admin;
-  secret_ =
-      std::make_unique<instance::SharedSecret>(process_, admin, kAuthoritiesSecret, files_.encryption_key());
+  secret_ = std::make_unique<SharedSecret>(process_, admin, kAuthoritiesSecret, files_.encryption_key());
   secret_->follow(group_, [this](const api::Json& json) { take(json); });
   if (files_.ca.has_history()) group_.spawn("agree on the CAs", agree());
   group_.spawn("replace CAs in time", replace_in_time(std::move(leads)));
@@ -112,4 +111,4 @@ rt::Task<Result<api::Json>> AuthorityKeeper::operate(apiserver::OperationCall ca
   co_return api::Json(api::JsonObject());
 }
 
-}  // namespace mk::node
+}  // namespace mk::credentials

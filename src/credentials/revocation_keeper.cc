@@ -11,7 +11,7 @@
 #include "mk/rt/backoff.h"
 #include "token_keeper.h"
 
-namespace mk::node {
+namespace mk::credentials {
 namespace {
 
 constexpr Log kLog("node");
@@ -137,4 +137,4 @@ void RevocationKeeper::record() {
               written.error().message());
 }
 
-}  // namespace mk::node
+}  // namespace mk::credentials

@@ -5,7 +5,7 @@
 #include "mk/base/strings.h"
 #include "mk/quorum/witness.h"
 
-namespace mk::node {
+namespace mk::credentials {
 namespace {
 
 constexpr Log kLog("node");
@@ -149,4 +149,4 @@ rt::Task<Result<void>> Encryption::rewrite() {
   co_return ok();
 }
 
-}  // namespace mk::node
+}  // namespace mk::credentials

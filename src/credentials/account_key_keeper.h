@@ -7,10 +7,10 @@
 #include "mk/apiserver/server.h"
 #include "mk/instance/account_keys.h"
 #include "mk/instance/process.h"
-#include "mk/instance/shared_secret.h"
 #include "mk/rt/group.h"
+#include "shared_secret.h"
 
-namespace mk::node {
+namespace mk::credentials {
 
 // Keeps the keys of service account tokens the same on all servers. A change goes through a sealed Secret,
 // and each server copies it to its data directory. A server only ever moves to later keys.
@@ -39,8 +39,8 @@ class AccountKeyKeeper {
   const std::string data_dir_;
   apiserver::ApiServer* api_ = nullptr;
   client::Client* admin_ = nullptr;
-  std::unique_ptr<instance::SharedSecret> secret_;
+  std::unique_ptr<SharedSecret> secret_;
   rt::Group group_;
 };
 
-}  // namespace mk::node
+}  // namespace mk::credentials

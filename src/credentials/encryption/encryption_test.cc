@@ -10,8 +10,8 @@
 #include "run_task.h"
 
 using namespace mk;
+using credentials::EncryptedStore;
 using instance::KeyRing;
-using node::EncryptedStore;
 
 namespace {
 

@@ -1,11 +1,11 @@
-#include "mk/instance/shared_secret.h"
+#include "shared_secret.h"
 
 #include "mk/api/resource.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
 #include "mk/pki/seal.h"
 
-namespace mk::instance {
+namespace mk::credentials {
 
 using api::JsonObject;
 
@@ -16,7 +16,7 @@ constexpr const char* kSystem = "kube-system";
 
 }  // namespace
 
-SharedSecret::SharedSecret(Process& process, client::Client& admin, Name name, std::string key)
+SharedSecret::SharedSecret(instance::Process& process, client::Client& admin, Name name, std::string key)
     : process_(process), admin_(admin), name_(name), key_(std::move(key)) {}
 
 api::Json SharedSecret::open(const api::Object& secret) const {
@@ -70,4 +70,4 @@ void SharedSecret::follow(rt::Group& group, std::function<void(const api::Json& 
   informer_->start(group);
 }
 
-}  // namespace mk::instance
+}  // namespace mk::credentials

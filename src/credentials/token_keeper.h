@@ -8,11 +8,11 @@
 #include "mk/base/retried_work.h"
 #include "mk/instance/process.h"
 #include "mk/instance/server_files.h"
-#include "mk/instance/shared_secret.h"
 #include "mk/rt/group.h"
+#include "shared_secret.h"
 #include "token_cleaner.h"
 
-namespace mk::node {
+namespace mk::credentials {
 
 inline constexpr const char* kJoinTokensSecret = "join-tokens";  // in kube-system
 
@@ -47,9 +47,9 @@ class TokenKeeper {
   const std::string data_dir_;
   apiserver::JoinTokens tokens_;
   std::unique_ptr<TokenCleaner> cleaner_;
-  std::unique_ptr<instance::SharedSecret> secret_;
+  std::unique_ptr<SharedSecret> secret_;
   RetriedWork agreement_{"node", "JoinFailed", "cannot let machines join yet"};
   rt::Group group_;
 };
 
-}  // namespace mk::node
+}  // namespace mk::credentials

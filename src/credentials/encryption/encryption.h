@@ -9,7 +9,7 @@
 #include "mk/rt/event.h"
 #include "mk/rt/group.h"
 
-namespace mk::node {
+namespace mk::credentials {
 
 // Encryption at rest as administrators switch it: keys and resources in the key ring, which all servers
 // share; objects are rewritten by whoever leads, and after a crash by whoever leads then.
@@ -44,4 +44,4 @@ class Encryption {
   rt::Group group_;
 };
 
-}  // namespace mk::node
+}  // namespace mk::credentials

@@ -8,14 +8,14 @@
 #include "mk/base/strings.h"
 #include "mk/rt/backoff.h"
 
-namespace mk::node {
+namespace mk::credentials {
 
 using api::JsonObject;
 
 namespace {
 
 constexpr Log kLog("node");
-constexpr instance::SharedSecret::Name kName{kJoinTokensSecret, "mk join tokens"};
+constexpr SharedSecret::Name kName{kJoinTokensSecret, "mk join tokens"};
 constexpr rt::Duration kFirstPause = std::chrono::milliseconds(200), kLongestPause = std::chrono::seconds(30);
 constexpr std::size_t kTokenLength = 32;
 
@@ -27,7 +27,7 @@ TokenKeeper::TokenKeeper(instance::Process& process, instance::ServerFiles& file
 }
 
 rt::Task<> TokenKeeper::start(client::Client& admin) {
-  secret_ = std::make_unique<instance::SharedSecret>(process_, admin, kName, files_.encryption_key());
+  secret_ = std::make_unique<SharedSecret>(process_, admin, kName, files_.encryption_key());
   const bool agreed = co_await try_to_agree();
   if (!agreed) group_.spawn("agree on the join tokens", keep_trying());
   secret_->follow(group_, [this](const api::Json& tokens) { (void)take(tokens); });
@@ -110,4 +110,4 @@ rt::Task<Result<api::Json>> TokenKeeper::operate(apiserver::OperationCall call) 
   co_return api::Json(std::move(out));
 }
 
-}  // namespace mk::node
+}  // namespace mk::credentials

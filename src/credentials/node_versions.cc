@@ -3,7 +3,7 @@
 #include "mk/api/resource.h"
 #include "mk/base/version.h"
 
-namespace mk::node {
+namespace mk::credentials {
 
 rt::Task<Result<void>> check_node_versions(client::Client& admin, std::string change) {
   MK_CO_ASSIGN(const auto nodes, co_await admin.list(api::resources::kNodes, "", client::ListOptions()));
@@ -17,4 +17,4 @@ rt::Task<Result<void>> check_node_versions(client::Client& admin, std::string ch
   co_return ok();
 }
 
-}  // namespace mk::node
+}  // namespace mk::credentials

@@ -33,7 +33,7 @@ TEST_CASE("the Secret of a bootstrap token is deleted when the token expires") {
   put("lasting", "");
   put("malformed", "soon");
   put("opaque", rt::format_time(clock.now() - 1h), "Opaque");
-  node::TokenCleaner cleaner(client, clock, *random);
+  credentials::TokenCleaner cleaner(client, clock, *random);
   rt::Group group(loop.executor());
   cleaner.start(group);
   CHECK(left_after(0s) == "lasting opaque ");

@@ -8,7 +8,7 @@
 #include "mk/instance/settings.h"
 #include "mk/pki/kubeconfig.h"
 
-namespace mk::node {
+namespace mk::credentials {
 namespace {
 
 constexpr Log kLog("node");
@@ -45,4 +45,4 @@ Result<void> write_admin_kubeconfigs(const instance::Options& options, const ins
   return ok();
 }
 
-}  // namespace mk::node
+}  // namespace mk::credentials

@@ -4,7 +4,7 @@
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
 
-namespace mk::node {
+namespace mk::credentials {
 namespace {
 
 client::ListOptions bootstrap_tokens() {
@@ -69,4 +69,4 @@ rt::Task<std::optional<rt::Duration>> TokenCleaner::remove_expired() {
   co_return pause;
 }
 
-}  // namespace mk::node
+}  // namespace mk::credentials

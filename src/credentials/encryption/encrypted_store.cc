@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace mk::node {
+namespace mk::credentials {
 namespace {
 
 using instance::is_sealed;
@@ -138,4 +138,4 @@ rt::Task<Result<std::string>> EncryptedStore::rewrite_some(std::string after, st
   co_return page.more ? page.entries.back().key : std::string();
 }
 
-}  // namespace mk::node
+}  // namespace mk::credentials

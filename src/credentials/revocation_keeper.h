@@ -7,7 +7,7 @@
 #include "mk/instance/revocations.h"
 #include "mk/rt/group.h"
 
-namespace mk::node {
+namespace mk::credentials {
 
 // Keeps this server's record of removed nodes and deleted tokens current, and applies it again after a
 // restore.
@@ -36,4 +36,4 @@ class RevocationKeeper {
   rt::Group group_;
 };
 
-}  // namespace mk::node
+}  // namespace mk::credentials

@@ -7,7 +7,7 @@
 #include "mk/instance/key_ring.h"
 #include "mk/store/store.h"
 
-namespace mk::node {
+namespace mk::credentials {
 
 using instance::KeyRing;
 
@@ -65,4 +65,4 @@ class EncryptedStore : public store::Store {
   store::Revision ring_revision_ = 0;
 };
 
-}  // namespace mk::node
+}  // namespace mk::credentials
