@@ -4,7 +4,6 @@
 #include "mk/api/secrets.h"
 #include "mk/base/log.h"
 #include "mk/pki/jwt.h"
-#include "node_versions.h"
 
 namespace mk::credentials {
 namespace {
@@ -15,8 +14,12 @@ constexpr SharedSecret::Name kAccountKeysSecret{"service-account-keys", "mk serv
 }  // namespace
 
 AccountKeyKeeper::AccountKeyKeeper(instance::Process& process, instance::AccountKeys& keys,
-                                   std::string data_dir)
-    : process_(process), keys_(keys), data_dir_(std::move(data_dir)), group_(process.loop.executor()) {}
+                                   std::string data_dir, ListServerVersions servers)
+    : process_(process),
+      keys_(keys),
+      data_dir_(std::move(data_dir)),
+      servers_(std::move(servers)),
+      group_(process.loop.executor()) {}
 
 rt::Task<> AccountKeyKeeper::start(apiserver::ApiServer& api, client::Client& admin,
                                    std::string sealing_key) {
@@ -78,7 +81,7 @@ rt::Task<Result<api::Json>> AccountKeyKeeper::operate(apiserver::OperationCall c
   if (call.method != "POST" || !call.rest.empty())
     co_return Error(Reason::kMethodNotAllowed, "service account keys are changed with POST");
   if (!secret_) co_return Error(Reason::kServiceUnavailable, "this server is starting; try again");
-  MK_CO_TRY(co_await check_node_versions(*admin_, "service account keys are changed"));
+  MK_CO_TRY(co_await check_cluster_versions(*admin_, servers_, "service account keys are changed"));
   const bool retire = api::flag(call.body, "retire");
   const auto name = api::str(call.body, "algorithm");
   const auto present = pki::signing_algorithm(keys_.signing);

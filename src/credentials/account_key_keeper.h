@@ -3,6 +3,7 @@
 #include <memory>
 #include <string>
 
+#include "cluster_versions.h"
 #include "mk/apiserver/operations.h"
 #include "mk/apiserver/server.h"
 #include "mk/instance/account_keys.h"
@@ -17,7 +18,8 @@ namespace mk::credentials {
 class AccountKeyKeeper {
  public:
   // Keeps `keys` as the cluster has them.
-  AccountKeyKeeper(instance::Process& process, instance::AccountKeys& keys, std::string data_dir);
+  AccountKeyKeeper(instance::Process& process, instance::AccountKeys& keys, std::string data_dir,
+                   ListServerVersions servers);
 
   // Call it as soon as the API serves: a server that was away uses outdated keys until then.
   rt::Task<> start(apiserver::ApiServer& api, client::Client& admin, std::string sealing_key);
@@ -37,6 +39,7 @@ class AccountKeyKeeper {
   instance::Process& process_;
   instance::AccountKeys& keys_;
   const std::string data_dir_;
+  const ListServerVersions servers_;
   apiserver::ApiServer* api_ = nullptr;
   client::Client* admin_ = nullptr;
   std::unique_ptr<SharedSecret> secret_;

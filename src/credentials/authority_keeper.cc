@@ -3,7 +3,6 @@
 #include "mk/api/json.h"
 #include "mk/base/log.h"
 #include "mk/base/retried_work.h"
-#include "node_versions.h"
 
 namespace mk::credentials {
 
@@ -21,10 +20,12 @@ api::Json description_of(const instance::ServerFiles& files) {
 }  // namespace
 
 AuthorityKeeper::AuthorityKeeper(instance::Process& process, instance::ServerFiles& files,
-                                 std::string data_dir, std::function<void()> changed)
+                                 std::string data_dir, ListServerVersions servers,
+                                 std::function<void()> changed)
     : process_(process),
       files_(files),
       data_dir_(std::move(data_dir)),
+      servers_(std::move(servers)),
       changed_(std::move(changed)),
       group_(process.loop.executor()) {}
 
@@ -67,7 +68,7 @@ void AuthorityKeeper::take(const api::Json& json) {
 
 rt::Task<Result<void>> AuthorityKeeper::replace(bool retire) {
   // Nodes of earlier versions would keep to the CA that they joined with, and be shut out.
-  MK_CO_TRY(co_await check_node_versions(*admin_, "CAs are replaced"));
+  MK_CO_TRY(co_await check_cluster_versions(*admin_, servers_, "CAs are replaced"));
   MK_CO_ASSIGN(auto found, co_await secret_->read());
   if (!found.json.is_null()) take(found.json);
   instance::ServerFiles next;

@@ -4,6 +4,7 @@
 #include <memory>
 #include <string>
 
+#include "cluster_versions.h"
 #include "mk/apiserver/operations.h"
 #include "mk/instance/process.h"
 #include "mk/instance/server_files.h"
@@ -19,7 +20,7 @@ class AuthorityKeeper {
   // Keeps `files` as the cluster has them. `changed`: certificates and who is trusted are to be made anew of
   // them.
   AuthorityKeeper(instance::Process& process, instance::ServerFiles& files, std::string data_dir,
-                  std::function<void()> changed);
+                  ListServerVersions servers, std::function<void()> changed);
 
   // Once the API serves; `admin` may do everything. Who leads replaces CAs that end within the next years.
   void start(client::Client& admin, std::function<bool()> leads);
@@ -38,6 +39,7 @@ class AuthorityKeeper {
   instance::Process& process_;
   instance::ServerFiles& files_;
   const std::string data_dir_;
+  const ListServerVersions servers_;
   const std::function<void()> changed_;
   client::Client* admin_ = nullptr;
   std::unique_ptr<SharedSecret> secret_;

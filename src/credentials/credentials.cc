@@ -54,10 +54,11 @@ class ServerCredentials : public Credentials {
   Listener listener_;
   std::unique_ptr<EncryptedStore> encrypted_;
   std::unique_ptr<Encryption> encryption_;
+  const ListServerVersions servers_ = [this] { return membership_->server_versions(); };
   TokenKeeper tokens_{process_, files_, options_.data_dir};
   RevocationKeeper revocations_{process_, options_.paths()};
-  AuthorityKeeper authorities_{process_, files_, options_.data_dir, [this] { use_authorities(); }};
-  AccountKeyKeeper account_keys_{process_, files_.account_keys, options_.data_dir};
+  AuthorityKeeper authorities_{process_, files_, options_.data_dir, servers_, [this] { use_authorities(); }};
+  AccountKeyKeeper account_keys_{process_, files_.account_keys, options_.data_dir, servers_};
   rt::Group renewal_{process_.loop.executor()};
 };
 

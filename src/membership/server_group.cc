@@ -362,6 +362,16 @@ Result<void> ServerGroup::check_rsa_token_keys() const {
   return ok();
 }
 
+std::vector<ServerVersion> ServerGroup::server_versions() const {
+  std::vector<ServerVersion> out;
+  consensus_.thread.call([&] {
+    if (!links_) return;
+    for (const quorum::Peer& peer : links_->connected_peers())
+      if (!quorum::is_witness(peer.id)) out.push_back({peer.address, links_->version_of(peer.id)});
+  });
+  return out;
+}
+
 // An earlier release would fail every token request with an internal error.
 Result<void> ServerGroup::admit_server(const apiserver::ServerInfo& server) const {
   if (pki::signing_algorithm(files_.account_keys.signing) != pki::JwtAlgorithm::kRs256 ||

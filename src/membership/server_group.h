@@ -14,6 +14,7 @@
 #include "mk/instance/options.h"
 #include "mk/instance/process.h"
 #include "mk/instance/server_files.h"
+#include "mk/membership/membership.h"
 #include "mk/quorum/peer_links.h"
 #include "mk/quorum/replicated_store.h"
 #include "mk/rt/event.h"
@@ -69,6 +70,7 @@ class ServerGroup : public apiserver::Servers, public quorum::Links {
   bool is_member() const;
   // Fails unless every server is known to be able to sign service account tokens with an RSA key.
   Result<void> check_rsa_token_keys() const;
+  std::vector<ServerVersion> server_versions() const;
   bool is_leading() const { return store_->status().leading; }
   std::optional<apiserver::ServerInfo> find(std::uint64_t id) const;
   rt::Task<> changed() { return members_changed_.wait(); }  // who the members are, or who leads

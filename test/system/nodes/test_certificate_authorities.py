@@ -1,12 +1,13 @@
 """The cluster's CAs are replaced while it runs: nobody is locked out, and no machine joins again."""
 
+import pathlib
 import ssl
 import unittest
 
 from lab import fixture
 from lab.client import Client
 from lab.cluster import PORT, Agent, Cluster, tail
-from lab.servers import join, roles
+from lab.servers import join, roles, servers
 from lab.wait import eventually
 from test_snapshots import run
 
@@ -69,6 +70,37 @@ class NewAuthorities(unittest.TestCase):
         agent.flags = ["--token", token]  # as it stands in the settings of the machine since it joined
         agent.start()
         eventually(lambda: "node started" in tail(agent.log, 10000)[began:], 30, "the agent")
+
+    def test_a_rotation_waits_for_the_upgrade_of_a_server_without_a_node(self) -> None:
+        first = Cluster(fixture.lab, "ca-new", agent=False).start()
+        self.addCleanup(first.host.end)
+        second = join(first, "ca-old")
+        self.addCleanup(second.host.end)
+        second.start()
+        eventually(lambda: roles(first) == ["leader", "voter"], 30, "two voters")
+        version = first.api.get("/version")["gitVersion"]
+        earlier = "v0" + version[2:]
+        program = pathlib.Path(second.host.folder, "mk")
+        second.host.run("strip", "-o", str(program), fixture.lab.mk)
+        program.write_bytes(program.read_bytes().replace(version.encode(), earlier.encode()))
+
+        def restart_second(mk: str) -> None:
+            second.stop()
+            second.mk = mk
+            second.start()
+            eventually(lambda: all(each["reachable"] for each in servers(first)), 30, "the link to the second server")
+
+        restart_second(str(program))
+        authority = self.authority(first)
+        for verb in ("rotate-ca", "rotate-service-account-key"):
+            refusal = run(first, "certificate", verb, check=False).stderr
+            self.assertIn(f"the server at {second.host.at(2380)} runs {earlier}", refusal)
+        self.assertEqual(self.authority(first), authority)
+
+        restart_second(fixture.lab.mk)
+        run(first, "certificate", "rotate-service-account-key")
+        run(first, "certificate", "rotate-ca")
+        self.assertNotEqual(self.authority(first), authority)
 
     def test_they_are_replaced_before_they_end(self):
         cluster = Cluster(fixture.lab, "ca-years", agent=False).with_clock().start()
