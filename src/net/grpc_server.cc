@@ -1,25 +1,23 @@
 #include <fcntl.h>
-#include <nghttp2/nghttp2.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
-#include <map>
-#include <vector>
+#include <limits>
 
 #include "fd_stream.h"
 #include "grpc_frames.h"
+#include "http2_session.h"
 #include "mk/base/sys.h"
 #include "mk/net/grpc.h"
-#include "mk/rt/event.h"
+#include "mk/rt/clock.h"
 #include "mk/rt/group.h"
 
 namespace mk::net {
 namespace {
-
-constexpr std::int32_t kWindow = 1 << 20;
 
 // Only what HTTP allows in a header: the rest is escaped (gRPC's percent encoding).
 std::string escaped(const std::string& text) {
@@ -39,201 +37,114 @@ std::string escaped(const std::string& text) {
 // One connection: HTTP/2 with prior knowledge.
 class GrpcConnection : public std::enable_shared_from_this<GrpcConnection> {
  public:
-  GrpcConnection(std::unique_ptr<RawStream> stream, const GrpcHandler& handler, rt::Group& group)
-      : stream_(std::move(stream)), handler_(handler), group_(group) {
-    nghttp2_session_callbacks* callbacks = nullptr;
-    nghttp2_session_callbacks_new(&callbacks);
-    nghttp2_session_callbacks_set_on_header_callback(callbacks, on_header);
-    nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, on_data);
-    nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks, on_frame);
-    nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, on_close);
-    nghttp2_session_server_new(&session_, callbacks, this);
-    nghttp2_session_callbacks_del(callbacks);
-    const nghttp2_settings_entry settings[] = {{NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, 100},
-                                               {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, kWindow}};
-    nghttp2_submit_settings(session_, NGHTTP2_FLAG_NONE, settings, 2);
-  }
-  ~GrpcConnection() { nghttp2_session_del(session_); }
-  GrpcConnection(const GrpcConnection&) = delete;
-  GrpcConnection& operator=(const GrpcConnection&) = delete;
+  GrpcConnection(std::unique_ptr<RawStream> socket, const GrpcHandler& handler, rt::Group& group)
+      : socket_(std::move(socket)), handler_(handler), group_(group) {}
 
   static rt::Task<> serve(std::shared_ptr<GrpcConnection> self) {
-    co_await flush(self);
-    while (true) {
-      auto data = co_await self->stream_->read_some(64 << 10);
-      if (!data.ok() || data->empty()) break;
-      const auto size = static_cast<ssize_t>(data->size());
-      const auto* bytes = reinterpret_cast<const std::uint8_t*>(data->data());
-      if (nghttp2_session_mem_recv(self->session_, bytes, data->size()) != size) break;
-      for (const auto id : std::exchange(self->asked_, {})) self->group_.spawn("grpc call", answer(self, id));
+    for (;;) {
       co_await flush(self);
+      const auto data = co_await self->socket_->read_some(64 << 10);
+      if (!data.ok() || data->empty() || !self->session_.feed(*data).ok()) break;
+      const auto requests = std::exchange(self->session_.ready(), {});
+      if (std::ranges::any_of(requests, [](const auto& each) { return each->refusal != 0; })) break;
+      for (const auto& each : requests) self->group_.spawn("grpc call", answer(self, each));
     }
     self->gone_ = true;
-    for (const auto& [id, call] : std::exchange(self->calls_, {})) call->end();
-    self->stream_->close();
+    self->session_.abandon();
+    self->socket_->close();
   }
 
  private:
   struct Call final : GrpcCaller {
-    Call(std::weak_ptr<GrpcConnection> owner_, std::int32_t id_) : owner(std::move(owner_)), id(id_) {}
-    bool send(std::string message_) override {
+    Call(std::weak_ptr<GrpcConnection> owner_, std::shared_ptr<Http2Stream> stream_)
+        : owner(std::move(owner_)), stream(std::move(stream_)) {}
+    bool send(std::string message) override {
       const auto connection = owner.lock();
-      return connection && !over && connection->send(*this, message_);
+      if (!connection || stream->closed || stream->queued + message.size() > kGrpcMessageMax) return false;
+      connection->send(*this, message);
+      connection->group_.spawn("grpc stream", flush(connection));
+      return true;
     }
     rt::Task<> gone() override {
-      while (!over) co_await ended.wait();
-    }
-    void end() {
-      over = true;
-      ended.notify_all();
+      while (!stream->closed) co_await stream->changed.wait();
     }
 
-    std::weak_ptr<GrpcConnection> owner;
-    std::int32_t id;
-    std::string method, body, reply, code, text;
-    std::size_t sent = 0;  // of the reply
-    bool begun = false, answered = false, over = false;
-    rt::Event ended;
+    const std::weak_ptr<GrpcConnection> owner;
+    const std::shared_ptr<Http2Stream> stream;
+    bool begun = false;
   };
 
-  std::shared_ptr<Call> call_of(std::int32_t id) {
-    auto& call = calls_[id];
-    if (call == nullptr) call = std::make_shared<Call>(weak_from_this(), id);
-    return call;
+  static ServerLimits grpc_limits() {
+    ServerLimits out;
+    out.body_max = kGrpcMessageMax;
+    out.streams_max = 100;
+    return out;
   }
 
-  static rt::Task<> answer(std::shared_ptr<GrpcConnection> self, std::int32_t id) {
-    const auto found = self->calls_.find(id);
-    if (found == self->calls_.end()) co_return;
-    const std::shared_ptr<Call> call = found->second;
-    const bool compressed = !call->body.empty() && call->body[0] != 0;
-    auto message = take_grpc_message(call->body);
+  static Headers content_type() {
+    Headers out;
+    out.add("content-type", "application/grpc");
+    return out;
+  }
+
+  static rt::Task<> answer(std::shared_ptr<GrpcConnection> self, std::shared_ptr<Http2Stream> stream) {
+    if (stream->closed) co_return;
+    const auto call = std::make_shared<Call>(self, stream);
+    std::string body = stream->request.body;
+    self->session_.forget_request(*stream);
+    const bool compressed = !body.empty() && body[0] != 0;
+    auto message = take_grpc_message(body);
     GrpcAnswer out;
     if (compressed || !message) {
       out.code = 13;  // INTERNAL
       out.text = "the message is compressed or not framed";
     } else {
-      GrpcRequest request{call->method, std::move(*message), call};
+      GrpcRequest request{stream->request.target, std::move(*message), call};
       out = co_await self->handler_(std::move(request));
     }
-    if (call->over) co_return;
-    self->finish(*call, std::move(out));
+    self->finish(*call, out);
     co_await flush(self);
   }
 
-  void finish(Call& call, GrpcAnswer out) {
-    call.answered = true;
-    call.code = std::to_string(out.code);
-    call.text = escaped(out.text);
-    if (out.code != 0 && !call.begun) {
-      const nghttp2_nv only[] = {field(":status", kOk), field("content-type", kType),
-                                 field("grpc-status", call.code), field("grpc-message", call.text)};
-      nghttp2_submit_headers(session_, NGHTTP2_FLAG_END_STREAM, call.id, nullptr, only, 4, nullptr);
-      return;
-    }
-    if (!call.begun) call.reply = grpc_framed(out.message);
-    reply(call);
+  void send(Call& call, const std::string& message) {
+    if (!std::exchange(call.begun, true)) session_.begin(*call.stream, 200, content_type(), true);
+    session_.send(*call.stream, {SharedBytes(grpc_framed(message))});
   }
 
-  // What is to be sent of an answer has grown, or is all there.
-  void reply(Call& call) {
-    if (std::exchange(call.begun, true)) {
-      nghttp2_session_resume_data(session_, call.id);
-      return;
-    }
-    const nghttp2_nv head[] = {field(":status", kOk), field("content-type", kType)};
-    nghttp2_data_provider provider{};
-    provider.read_callback = read_reply;
-    nghttp2_submit_response(session_, call.id, head, 2, &provider);
+  // A failure before the first message is answered with headers alone.
+  void finish(Call& call, const GrpcAnswer& out) {
+    if (out.code == 0 && !call.begun) send(call, out.message);
+    Headers status = call.begun ? Headers() : content_type();
+    status.add("grpc-status", std::to_string(out.code));
+    if (!out.text.empty()) status.add("grpc-message", escaped(out.text));
+    if (call.begun)
+      session_.finish(*call.stream, std::move(status));
+    else
+      session_.begin(*call.stream, 200, status, false);
   }
 
-  bool send(Call& call, const std::string& message) {
-    if (call.reply.size() + message.size() > kGrpcMessageMax) return false;
-    call.reply += grpc_framed(message);
-    reply(call);
-    group_.spawn("grpc stream", flush(shared_from_this()));
-    return true;
-  }
-
-  // Whoever comes while somebody writes leaves the bytes to him.
+  // A task that comes while another one writes leaves its bytes to that one.
   static rt::Task<> flush(std::shared_ptr<GrpcConnection> self) {
     if (self->writing_) co_return;
     self->writing_ = true;
     while (!self->gone_) {
       std::string out;
-      const std::uint8_t* data = nullptr;
-      for (ssize_t size; (size = nghttp2_session_mem_send(self->session_, &data)) > 0;)
-        out.append(reinterpret_cast<const char*>(data), static_cast<std::size_t>(size));
+      self->session_.fill(out, 64 << 10);
       if (out.empty()) break;
-      auto written = co_await self->stream_->write_all(std::move(out));
+      auto written = co_await self->socket_->write_all(std::move(out));
       if (!written.ok()) break;
     }
     self->writing_ = false;
   }
 
-  static nghttp2_nv field(const char* name, const std::string& value) {
-    return {reinterpret_cast<std::uint8_t*>(const_cast<char*>(name)),
-            reinterpret_cast<std::uint8_t*>(const_cast<char*>(value.data())), std::strlen(name), value.size(),
-            NGHTTP2_NV_FLAG_NONE};
-  }
-
-  static ssize_t read_reply(nghttp2_session* session, std::int32_t id, std::uint8_t* to, std::size_t room,
-                            std::uint32_t* flags, nghttp2_data_source*, void* self_) {
-    Call& call = *static_cast<GrpcConnection*>(self_)->calls_.at(id);
-    const auto size = std::min(room, call.reply.size() - call.sent);
-    std::memcpy(to, call.reply.data() + call.sent, size);
-    call.sent += size;
-    if (call.sent < call.reply.size()) return static_cast<ssize_t>(size);
-    call.reply.clear();
-    call.sent = 0;
-    if (!call.answered) return size > 0 ? static_cast<ssize_t>(size) : ssize_t{NGHTTP2_ERR_DEFERRED};
-    *flags |= NGHTTP2_DATA_FLAG_EOF | NGHTTP2_DATA_FLAG_NO_END_STREAM;
-    const nghttp2_nv trailers[] = {field("grpc-status", call.code), field("grpc-message", call.text)};
-    nghttp2_submit_trailer(session, id, trailers, call.text.empty() ? 1 : 2);
-    return static_cast<ssize_t>(size);
-  }
-
-  static int on_header(nghttp2_session*, const nghttp2_frame* frame, const std::uint8_t* name,
-                       std::size_t name_size, const std::uint8_t* value, std::size_t value_size, std::uint8_t,
-                       void* self_) {
-    auto& self = *static_cast<GrpcConnection*>(self_);
-    if (std::string_view(reinterpret_cast<const char*>(name), name_size) == ":path")
-      self.call_of(frame->hd.stream_id)->method.assign(reinterpret_cast<const char*>(value), value_size);
-    return 0;
-  }
-
-  static int on_data(nghttp2_session*, std::uint8_t, std::int32_t id, const std::uint8_t* data,
-                     std::size_t size, void* self_) {
-    auto& body = static_cast<GrpcConnection*>(self_)->call_of(id)->body;
-    if (body.size() + size > kGrpcMessageMax) return NGHTTP2_ERR_CALLBACK_FAILURE;
-    body.append(reinterpret_cast<const char*>(data), size);
-    return 0;
-  }
-
-  static int on_frame(nghttp2_session*, const nghttp2_frame* frame, void* self_) {
-    const bool ends = frame->hd.type == NGHTTP2_DATA || frame->hd.type == NGHTTP2_HEADERS;
-    if (ends && (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0)
-      static_cast<GrpcConnection*>(self_)->asked_.push_back(frame->hd.stream_id);
-    return 0;
-  }
-
-  static int on_close(nghttp2_session*, std::int32_t id, std::uint32_t, void* self_) {
-    auto& calls = static_cast<GrpcConnection*>(self_)->calls_;
-    if (const auto found = calls.find(id); found != calls.end()) {
-      found->second->end();
-      calls.erase(found);
-    }
-    return 0;
-  }
-
-  inline static const std::string kOk = "200", kType = "application/grpc";
-
-  std::unique_ptr<RawStream> stream_;
+  std::unique_ptr<RawStream> socket_;
   const GrpcHandler& handler_;
   rt::Group& group_;
-  nghttp2_session* session_ = nullptr;
-  std::map<std::int32_t, std::shared_ptr<Call>> calls_;
-  std::vector<std::int32_t> asked_;  // whole requests that nobody answers yet
+  const ServerLimits limits_ = grpc_limits();
+  const std::unique_ptr<rt::Clock> clock_ = rt::make_real_clock();  // only for the session's flood limits
+  // Only root can connect, so its requests are not charged to the memory budget of the API's clients.
+  Kept::Total kept_{.exempt = std::numeric_limits<std::size_t>::max()};
+  Http2Session session_{limits_, *clock_, kept_};
   bool writing_ = false, gone_ = false;
 };
 

@@ -111,6 +111,31 @@ TEST_CASE("a gRPC method may answer with a stream of messages, which ends with t
   rt::run_until_done(loop, (*server)->stop());
 }
 
+TEST_CASE("a gRPC request or answer of more than 4 MiB fails, and the server keeps serving") {
+  TempDir dir;
+  rt::Loop loop;
+  const std::string path = dir.path() + "/s.sock";
+  auto server = listen_grpc(loop, path, echo);
+  REQUIRE(server.ok());
+  std::optional<Result<GrpcAnswer>> answer;
+  const auto say = [&](std::string method, std::size_t size) -> rt::Task<> {
+    auto stream = co_await connect_unix(path);
+    REQUIRE(stream.ok());
+    GrpcCall request{"localhost", std::move(method), std::string(size, 'x'), "test"};
+    answer.emplace(co_await call_grpc(**stream, std::move(request)));
+  };
+  rt::run_until_done(loop, say("/t.T/Say", 5 << 20));
+  CHECK_FALSE(answer->ok());
+  // The answer repeats the method, and so exceeds the limit.
+  rt::run_until_done(loop, say("/t.T/Say", (4 << 20) - 5));
+  REQUIRE_FALSE(answer->ok());
+  CHECK(answer->error().message() == "the answer is too large");
+  rt::run_until_done(loop, say("/t.T/Say", 1));
+  REQUIRE(answer->ok());
+  CHECK((*answer)->message == "/t.T/Say x");
+  rt::run_until_done(loop, (*server)->stop());
+}
+
 TEST_CASE("a unix socket that is not there, or that nobody serves, is told apart") {
   TempDir dir;
   rt::Loop loop;
