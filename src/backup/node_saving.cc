@@ -1,5 +1,7 @@
 #include "node_saving.h"
 
+#include "mk/api/node_ready.h"
+
 #include <fmt/core.h>
 
 #include <algorithm>
@@ -99,7 +101,8 @@ rt::Task<> save_batch(const Run& run, Catalog catalog, std::vector<Entry*> entri
     run.show(entry->subject());
     if (found.ok()) entry->machine = found->id;
     auto ensure = [catalog, name = entry->repository] { return catalog.ensure(name); };
-    const bool may_be_new = found.ok() && is_ready_node(found->node) && !earlier.contains(entry->repository);
+    const bool may_be_new =
+        found.ok() && api::is_ready_node(found->node) && !earlier.contains(entry->repository);
     const auto ready = may_be_new ? co_await run.blocking(std::move(ensure)) : ok();
     if (ready.ok()) asked.push_back(with_offer(*entry, earlier));
     if (!ready.ok()) std::exchange(entry, nullptr)->error = ready.error().message();

@@ -6,6 +6,7 @@
 
 #include "listing.h"
 #include "mk/api/mirror.h"
+#include "mk/api/node_ready.h"
 #include "mk/api/record.h"
 #include "mk/api/resource.h"
 #include "mk/api/volume_backup.h"
@@ -186,18 +187,18 @@ class StepWork {
     for (int attempt = 0; !api::mirror::record_of(volume_); ++attempt) {
       MK_CO_ASSIGN(const std::size_t left, co_await stop_users(run_, volume_, item_.from, {}));
       if (left == 0) break;
-      if (attempt == kStopAttempts || !is_ready_node(source))
+      if (attempt == kStopAttempts || !api::is_ready_node(source))
         co_return Error(Reason::kTimeout, "its pods on node " + item_.from + " have not ended");
       co_await run_.server.process.clock->sleep_for(std::chrono::seconds(1));
     }
     MK_CO_ASSIGN(const api::Object present, co_await admin_.get(kVolumes, volume_.key()));
     MK_CO_ASSIGN(const api::Object target,
                  co_await run_.find(api::resources::kNodes, api::Key("", item_.node)));
-    if (!is_ready_node(target) || present.annotation(kLocalPathData) == kDataMissing)
+    if (!api::is_ready_node(target) || present.annotation(kLocalPathData) == kDataMissing)
       co_return Error(
           Reason::kServiceUnavailable,
           fmt::format("node {} {}, so node {} may have the only copy", item_.node,
-                      is_ready_node(target) ? "lacks its directory" : "is not Ready", item_.from));
+                      api::is_ready_node(target) ? "lacks its directory" : "is not Ready", item_.from));
     co_return co_await discard(item_.from);
   }
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <filesystem>
 
+#include "mk/api/node_ready.h"
 #include "mk/api/pods.h"
 #include "mk/api/resource.h"
 #include "mk/api/views/storagev1.h"
@@ -39,7 +40,8 @@ rt::Task<Result<api::Object>> default_node(const Run& run) {
       nodes, {}, [](const api::Object& node) { return corev1::Node(node).metadata().creation_timestamp(); });
   const instance::Options& options = run.server.options;
   const auto found = std::ranges::find_if(nodes, [&options](const api::Object& node) {
-    return is_ready_node(node) && (options.disable_agent || node.name() == snapshots::node_name_of(options));
+    return api::is_ready_node(node) &&
+           (options.disable_agent || node.name() == snapshots::node_name_of(options));
   });
   if (found == nodes.end()) co_return Error(Reason::kServiceUnavailable, "no node is Ready for the data yet");
   co_return *found;

@@ -6,6 +6,7 @@
 #include <filesystem>
 
 #include "mk/api/mirror.h"
+#include "mk/api/node_ready.h"
 #include "mk/api/pod_placement.h"
 #include "mk/api/pods.h"
 #include "mk/api/resource.h"
@@ -78,7 +79,7 @@ class Planner {
                                                          std::vector<restic::JobItem> items) {
     MK_CO_ASSIGN(const api::Object node, co_await run_.find(api::resources::kNodes, api::Key("", name)));
     run_.show("examining node " + name);
-    if (is_ready_node(node) && has_capability(node, capability::kVolumeTrash)) {
+    if (api::is_ready_node(node) && has_capability(node, capability::kVolumeTrash)) {
       auto outcomes = co_await run_.examine(name, std::move(items));
       if (outcomes.ok()) co_return outcomes;
     }
@@ -145,7 +146,7 @@ class Planner {
     if (from == spec_.node)
       co_return refuse_claim(
           key, "is on node " + from + (mirrors ? "; name the other node of the pair" : " already"));
-    if (!is_ready_node(target))
+    if (!api::is_ready_node(target))
       co_return Error(Reason::kServiceUnavailable, "node " + spec_.node + " is not Ready");
     if (mirrors) MK_CO_TRY(volumes::check_can_mirror(target));
     MK_CO_TRY(co_await run_.blocking([] { return restic::installed_version(); }));
@@ -362,7 +363,7 @@ class Planner {
     MK_CO_ASSIGN(const Machine machine, co_await run_.machine(entry.node));
     api::Object node = machine.node;
     if (!node || (item.trash_entry.empty() &&
-                  (!is_ready_node(node) || (!machine.is_server && !machine.has_saved(entry))))) {
+                  (!api::is_ready_node(node) || (!machine.is_server && !machine.has_saved(entry))))) {
       MK_CO_ASSIGN(node, co_await default_node(run_));
     }
     const api::Object wanted = volumes::restored_claim(

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "mk/api/editors/corev1.h"
+#include "mk/api/node_ready.h"
 #include "mk/api/node_release.h"
 #include "mk/api/resource.h"
 #include "mk/api/secrets.h"
@@ -23,7 +24,7 @@ constexpr auto kNodeSilenceMax = std::chrono::minutes(10);  // a pack may take l
 
 rt::Task<Result<std::unique_ptr<net::RawStream>>> connect_to_node(const Run& run, std::string node) {
   MK_CO_ASSIGN(const api::Object found, co_await run.find(api::resources::kNodes, api::Key("", node)));
-  if (!is_ready_node(found))
+  if (!api::is_ready_node(found))
     co_return Error(Reason::kServiceUnavailable,
                     "node " + node + (found ? " is not Ready" : " is not in the cluster"));
   MK_CO_ASSIGN(net::HttpClient * kubelet, run.server.api.kubelet_of(node));
@@ -113,13 +114,6 @@ rt::Task<Result<void>> follow_node(const Run& run, std::string node, restic::Nod
 Result<void> check_backups_on(const instance::Options& options) {
   if (!options.backup_destinations.empty()) return ok();
   return Error(Reason::kInvalid, "backups are off; set --backup-destination on a server");
-}
-
-bool is_ready_node(const api::Object& node) {
-  return node && std::ranges::any_of(api::corev1::Node(node).status().conditions(), [](auto each) {
-           return each.type() == api::corev1::NodeConditionType::kReady &&
-                  each.status() == api::corev1::ConditionStatus::kTrue;
-         });
 }
 
 bool has_capability(const api::Object& node, Capability capability) {

@@ -66,7 +66,6 @@ struct Run {
 };
 
 Result<void> check_backups_on(const instance::Options& options);
-bool is_ready_node(const api::Object& node);
 bool has_capability(const api::Object& node, Capability capability);
 
 }  // namespace mk::backup

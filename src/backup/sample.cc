@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "mk/api/node_ready.h"
 #include "mk/api/resource.h"
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
@@ -27,7 +28,7 @@ rt::Task<Result<void>> check_sample(const Run& run, Catalog catalog, Manifest ne
     const std::string name(api::volume::data_node(volume));
     if (name.empty()) continue;
     MK_CO_ASSIGN(const api::Object node, co_await run.find(api::resources::kNodes, api::Key("", name)));
-    if (!is_ready_node(node) || !has_capability(node, capability::kPartialRestores)) continue;
+    if (!api::is_ready_node(node) || !has_capability(node, capability::kPartialRestores)) continue;
     run.show("restoring a sample of " + entry.subject());
     const std::vector<Entry> asked(1, entry);
     const restic::Outcome outcome =

@@ -7,6 +7,7 @@
 #include "browser.h"
 #include "jobs.h"
 #include "ledger.h"
+#include "mk/api/node_ready.h"
 #include "mk/api/resource.h"
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
@@ -316,7 +317,8 @@ class BackupService : public Service {
             .append(volume.name());
     if (out.empty()) co_return out;
     MK_CO_ASSIGN(const auto nodes, co_await run.list(api::resources::kNodes));
-    for (const api::Object& node : nodes) out.append(is_ready_node(node) ? " +" : " -").append(node.name());
+    for (const api::Object& node : nodes)
+      out.append(api::is_ready_node(node) ? " +" : " -").append(node.name());
     co_return out;
   }
 

@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include "mk/api/node_ready.h"
 #include "mk/api/record.h"
 #include "mk/api/resource.h"
 #include "mk/api/volume_matching.h"
@@ -68,7 +69,7 @@ rt::Task<Result<PresentVolumes>> await_deletions(const Run& run, volumes::Operat
 }
 
 rt::Task<Result<std::vector<volumes::TrashEntry>>> read_trash(const Run& run, api::Object node) {
-  if (!is_ready_node(node)) co_return Error(Reason::kServiceUnavailable, "it is not Ready");
+  if (!api::is_ready_node(node)) co_return Error(Reason::kServiceUnavailable, "it is not Ready");
   if (!has_capability(node, capability::kVolumeTrash))
     co_return Error(Reason::kInvalid, "its release of mk has none");
   MK_CO_ASSIGN(net::HttpClient * kubelet, run.server.api.kubelet_of(std::string(node.name())));

@@ -11,6 +11,7 @@
 #include "mk/api/editors/discoveryv1.h"
 #include "mk/api/load_balancers.h"
 #include "mk/api/local_names.h"
+#include "mk/api/node_ready.h"
 #include "mk/api/nodes.h"
 #include "mk/api/pods.h"
 #include "mk/api/resource.h"
@@ -25,10 +26,6 @@ constexpr char kByBridge[] = "bridge", kServerNodes[] = "servers";
 constexpr char kServerLabel[] = "node-role.kubernetes.io/control-plane";
 // On the Service: the entry points that gateways have added ports for.
 constexpr char kEntryPointsAnnotation[] = "mk.io/entry-points";
-
-bool is_ready_node(const api::Object& node) {
-  return api::is_true(api::corev1::Node(node).status().conditions(), api::corev1::NodeConditionType::kReady);
-}
 
 bool lists_address(const std::vector<std::string>& addresses, const std::string& address) {
   return std::ranges::find(addresses, address) != addresses.end();
@@ -99,7 +96,7 @@ Registration::Registration(client::Client& client, rt::Clock& clock, rt::Random&
     const auto addresses_of = [](api::corev1::Node node) {
       return std::pair(node.spec().pod_cidrs(), node.status().addresses());
     };
-    if (is_ready_node(before) != is_ready_node(after) || before.uid() != after.uid() ||
+    if (api::is_ready_node(before) != api::is_ready_node(after) || before.uid() != after.uid() ||
         addresses_of(before) != addresses_of(after))
       changed();
   });
@@ -114,14 +111,14 @@ void Registration::refresh(api::Object service, std::vector<api::Object> slices)
   gateways.reserve(endpoints_.size() + 1);
   for (const auto& each : endpoints_) gateways.push_back(nodes_.get(api::Key("", each.node)));
   std::erase_if(gateways, [this](const api::Object& node) {
-    return !is_ready_node(node) || node.name() == options_.node_name;
+    return !api::is_ready_node(node) || node.name() == options_.node_name;
   });
   of_others_ = api::published_addresses(gateways);
-  if (is_ready_node(node_)) gateways.push_back(node_);
+  if (api::is_ready_node(node_)) gateways.push_back(node_);
   published_ = api::published_addresses(gateways);
   // A server of an earlier release has no slice, and would add its address again after each removal.
   for (const api::Object& server : nodes_.by_index(kServerNodes, "")) {
-    if (!is_ready_node(server) || std::ranges::count(gateways, server.name(), &api::Object::name) > 0)
+    if (!api::is_ready_node(server) || std::ranges::count(gateways, server.name(), &api::Object::name) > 0)
       continue;
     for (const auto& address : api::node_addresses(server, "InternalIP"))
       for (auto* list : {&published_, &of_others_}) list->push_back(address);
@@ -177,7 +174,7 @@ bool Registration::is_ready_gateway(std::string_view node) const {
 
 api::Object Registration::own_slice(IpFamily family) const {
   const api::Object plain = node_slice({api::kGatewayNamespace, api::kGatewayService}, node_, family,
-                                       bindings_, node_, is_ready_node(node_));
+                                       bindings_, node_, api::is_ready_node(node_));
   if (!plain) return {};
   const auto bridges = api::bridge_addresses(node_);
   const IpAddress* bridge = options_.has_bridge ? of_family(bridges, family) : nullptr;
@@ -227,7 +224,7 @@ rt::Task<Result<void>> Registration::publish(bool has_routes, std::vector<Bindin
   has_published_ = true;
   if (has_routes) MK_CO_TRY(co_await write_service());
   for (const auto& each : endpoints_) {
-    if (!each.ready || is_ready_node(nodes_.get(api::Key("", each.node)))) continue;
+    if (!each.ready || api::is_ready_node(nodes_.get(api::Key("", each.node)))) continue;
     auto patch =
         api::parse_json(R"([{"op":"add","path":"/endpoints/0/conditions","value":{"ready":false}}])");
     MK_CO_TRY(unless_raced(co_await client_.patch(

@@ -8,6 +8,7 @@
 #include "attachdetach/multi_attach.h"
 #include "kit/objects.h"
 #include "mk/api/editors/storagev1.h"
+#include "mk/api/node_ready.h"
 #include "mk/api/resource.h"
 #include "mk/api/volume_matching.h"
 #include "mk/client/attachment.h"
@@ -157,7 +158,7 @@ Controller::Keys AttachDetachController::node_changed(const Object& before, cons
   const bool same =
       before && after && volumes_in_use(before) == volumes_in_use(after) &&
       corev1::Node(before).status().volumes_attached() == corev1::Node(after).status().volumes_attached() &&
-      node_ready(before) == node_ready(after) && reports_use(before) == reports_use(after) &&
+      api::is_ready_node(before) == api::is_ready_node(after) && reports_use(before) == reports_use(after) &&
       has_out_of_service_taint(before) == has_out_of_service_taint(after);
   return same ? Keys() : self(before, after);
 }
@@ -262,7 +263,7 @@ AttachDetachController::Detach AttachDetachController::may_detach(const Object& 
   const api::Key key("", attachment_index(attachment).front());
   const auto now = clock().mono();
   const auto waited = now - unwanted_since_.try_emplace(std::string(attachment.name()), now).first->second;
-  const bool ready = nodes_.get(key) && node_ready(node);
+  const bool ready = nodes_.get(key) && api::is_ready_node(node);
 
   const auto volume = volume_of(attachment);
   if (!volume) return Detach::kWait;

@@ -3,6 +3,7 @@
 #include "kit/objects.h"
 #include "mk/api/editors/discoveryv1.h"
 #include "mk/api/endpoints.h"
+#include "mk/api/node_ready.h"
 #include "mk/api/nodes.h"
 
 namespace mk::controller {
@@ -36,7 +37,7 @@ Object dns_slice(const Object& service, const std::vector<Object>& nodes, IpFami
   const bool selects = !corev1::Service(service).spec().selector().empty();
   std::size_t count = 0;
   for (const Object& node : nodes) {
-    if (selects || !node_ready(node)) continue;
+    if (selects || !api::is_ready_node(node)) continue;
     for (const auto& address : api::node_addresses(node, "InternalIP")) {
       if (!is_of(family, address) || ++count > kEndpointsMax) continue;
       const auto endpoint = slice.endpoints().append();

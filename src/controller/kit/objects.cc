@@ -96,10 +96,6 @@ std::optional<rt::Duration> next_available(const std::vector<api::Object>& pods,
   return soonest;
 }
 
-bool node_ready(const api::Object& node) {
-  return api::is_true(corev1::Node(node).status().conditions(), corev1::NodeConditionType::kReady);
-}
-
 bool has_out_of_service_taint(const api::Object& node) {
   return std::ranges::any_of(corev1::Node(node).spec().taints(),
                              [](auto taint) { return taint.key() == "node.kubernetes.io/out-of-service"; });

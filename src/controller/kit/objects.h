@@ -63,7 +63,6 @@ std::optional<rt::Duration> next_available(const std::vector<api::Object>& pods,
                                            std::int64_t min_ready_seconds, rt::WallTime now);
 
 // --- nodes ----------------------------------------------------------------------------------------------
-bool node_ready(const api::Object& node);
 // An administrator has declared that nothing runs on the node.
 bool has_out_of_service_taint(const api::Object& node);
 

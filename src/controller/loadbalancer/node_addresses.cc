@@ -10,6 +10,7 @@
 #include "mk/api/endpoints.h"
 #include "mk/api/gateway_service.h"
 #include "mk/api/load_balancers.h"
+#include "mk/api/node_ready.h"
 #include "mk/api/nodes.h"
 #include "mk/api/overlay_ports.h"
 #include "mk/base/strings.h"
@@ -37,7 +38,7 @@ std::string port_text(std::string_view protocol, std::int64_t port) {
 std::vector<Place> usable(const std::vector<Object>& nodes) {
   std::vector<Place> out;
   for (Object& node : api::balancing_nodes(nodes)) {
-    if (!node_ready(node)) continue;
+    if (!api::is_ready_node(node)) continue;
     auto addresses = api::node_addresses(node, "InternalIP");
     const auto endpoint = corev1::Node(node).status().daemon_endpoints().kubelet_endpoint();
     const std::int64_t kubelet = endpoint ? endpoint.port() : 10250;

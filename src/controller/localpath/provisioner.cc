@@ -8,6 +8,7 @@
 #include "kit/finalizers.h"
 #include "kit/objects.h"
 #include "mk/api/editors/storagev1.h"
+#include "mk/api/node_ready.h"
 #include "mk/api/resource.h"
 #include "mk/api/volume_matching.h"
 #include "mk/volumes/local_path.h"
@@ -50,7 +51,7 @@ LocalPathProvisioner::LocalPathProvisioner(Context& context_)
       classes_(cache(kClasses)),
       nodes_(watch(api::resources::kNodes, [this](const Object& before, const Object& after) {
         Keys keys;
-        if (!before || (after && node_ready(after) == node_ready(before))) return keys;
+        if (!before || (after && api::is_ready_node(after) == api::is_ready_node(before))) return keys;
         for (const auto& volume : volumes_.by_index(kVolumesByNode, std::string(before.name())))
           keys.push_back(volume.key());
         return keys;
@@ -149,7 +150,7 @@ rt::Task<Result<void>> LocalPathProvisioner::reclaim(Object volume) {
       view.spec().persistent_volume_reclaim_policy() == corev1::PersistentVolumeReclaimPolicy::kDelete;
   const std::string node(volume.label(kLocalPathNode));
   const Object holder = nodes_.get(api::Key("", node));
-  if (released && deletes && holder && !node_ready(holder)) co_return co_await keep_directory(volume);
+  if (released && deletes && holder && !api::is_ready_node(holder)) co_return co_await keep_directory(volume);
   if (volume.deleting()) {
     const bool held = has_finalizer(volume, kLocalPathFinalizer);
     if (!held || holder) co_return ok();

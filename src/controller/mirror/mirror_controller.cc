@@ -9,6 +9,7 @@
 #include "kit/finalizers.h"
 #include "kit/objects.h"
 #include "mk/api/editors/storagev1.h"
+#include "mk/api/node_ready.h"
 #include "mk/api/pods.h"
 #include "mk/api/resource.h"
 #include "mk/api/volume_backup.h"
@@ -58,8 +59,8 @@ Controller::Keys MirrorController::keys_of_node(const Object& before, const Obje
   if (!volumes::mirrored::is_capable(before) && !volumes::mirrored::is_capable(after)) return out;
   const auto facts = [](const Object& node) {
     const corev1::Node view = node;
-    return std::tuple(node_ready(node), view.spec().unschedulable(), view.metadata().labels().as_value(),
-                      view.spec().taints().as_value());
+    return std::tuple(api::is_ready_node(node), view.spec().unschedulable(),
+                      view.metadata().labels().as_value(), view.spec().taints().as_value());
   };
   if (before && after && facts(before) == facts(after)) return out;
   if (!volumes::mirrored::is_capable(before)) out.push_back(kMirrorClassKey);
@@ -77,7 +78,7 @@ Controller::Keys MirrorController::keys_of_pod(const Object& pod) const {
 
 bool MirrorController::is_ready(std::string_view node) const {
   const Object found = nodes_.get(api::Key("", std::string(node)));
-  return found && node_ready(found);
+  return found && api::is_ready_node(found);
 }
 
 rt::Task<Result<void>> MirrorController::reconcile(api::Key key) {

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "kit/objects.h"
+#include "mk/api/node_ready.h"
 
 namespace mk::controller {
 
@@ -23,7 +24,7 @@ std::vector<std::string> end_index(const api::Object& pod) {
 
 // Its administrator says that nothing runs there any more.
 bool out_of_service(const api::Object& node) {
-  return !node_ready(node) && has_out_of_service_taint(node);
+  return !api::is_ready_node(node) && has_out_of_service_taint(node);
 }
 }  // namespace
 

@@ -6,6 +6,7 @@
 
 #include "mk/api/conditions.h"
 #include "mk/api/mirror.h"
+#include "mk/api/node_ready.h"
 #include "mk/api/node_release.h"
 #include "mk/api/selector.h"
 #include "mk/base/release.h"
@@ -52,14 +53,14 @@ Census take_census(const api::Object& plan, const api::LabelSelector& selector,
   const std::string wanted = api::planned_release(plan).version, id = api::upgrade_plan_id(plan);
   const bool by_channel = api::follows_channel(plan), refused = !api::upgrade_plan_refusal(plan).empty();
   const bool servers_ready = std::all_of(nodes.begin(), nodes.end(), [](const api::Object& node) {
-    return !is_server(node) || node_ready(node);
+    return !is_server(node) || api::is_ready_node(node);
   });
   Census out;
   for (const auto& node : nodes) {
     const std::string_view version = corev1::Node(node).status().node_info().kubelet_version();
     const bool has_turn = node.annotation(api::kUpgradePlan) == plan.name();
     const bool is_newer = by_channel && is_newer_release(version, wanted);
-    const bool is_there = (version == wanted || is_newer) && node_ready(node);
+    const bool is_there = (version == wanted || is_newer) && api::is_ready_node(node);
     const bool is_unable =
         by_channel && !version.empty() && !capability::kPlanChannels.is_in(api::node_release(node));
     const auto why = failure_of(node, id);
@@ -83,7 +84,7 @@ Census take_census(const api::Object& plan, const api::LabelSelector& selector,
           fmt::format("{} went back to {}: {}; change the plan to try again", node.name(), version, why);
     else if (has_turn)
       out.busy.emplace_back(node.name());
-    else if (node_ready(node) && (servers_ready || !is_server(node)))
+    else if (api::is_ready_node(node) && (servers_ready || !is_server(node)))
       out.waiting.push_back(node.key());
     else
       out.away.emplace_back(node.name());
@@ -100,8 +101,9 @@ bool is_sync_source(std::string_view name, const std::vector<api::Object>& nodes
     if (!record || !index) return false;
     const api::mirror::Copy& other = record->copies[1 - *index];
     return !other.is_current() && other.report.problem.empty() &&
-           std::ranges::any_of(
-               nodes, [&](const api::Object& node) { return node.name() == other.node && node_ready(node); });
+           std::ranges::any_of(nodes, [&](const api::Object& node) {
+             return node.name() == other.node && api::is_ready_node(node);
+           });
   });
 }
 

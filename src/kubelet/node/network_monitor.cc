@@ -4,6 +4,7 @@
 
 #include "context/events.h"
 #include "mk/api/node_annotations.h"
+#include "mk/api/node_ready.h"
 #include "mk/api/resource.h"
 #include "mk/base/finding_reasons.h"
 #include "mk/base/log.h"
@@ -19,10 +20,6 @@ constexpr std::chrono::seconds kFirstCheckAfter{3};
 constexpr std::chrono::seconds kRetryPauses[] = {std::chrono::seconds(1), std::chrono::seconds(4)};
 constexpr std::size_t kCheckedNodesMax = 16;
 
-bool is_ready_node(const api::Object& node) {
-  return node && api::is_true(corev1::Node(node).status().conditions(), corev1::NodeConditionType::kReady);
-}
-
 }  // namespace
 
 NetworkMonitor::NetworkMonitor(Context& context, const client::Informer& nodes, std::function<void()> publish)
@@ -34,7 +31,7 @@ void NetworkMonitor::want_check() {
 }
 
 void NetworkMonitor::see_node(const api::Object& before, const api::Object& after) {
-  if (is_failing() && is_ready_node(before) != is_ready_node(after)) want_check();
+  if (is_failing() && api::is_ready_node(before) != api::is_ready_node(after)) want_check();
   if (!after || after.name() != context_.options.node_name) return;
   const std::string_view request = after.annotation(api::kCheckNetwork);
   if (!request.empty() && (!before || before.annotation(api::kCheckNetwork) != request)) want_check();
@@ -61,7 +58,7 @@ NetworkCheckTargets NetworkMonitor::targets() const {
   // Each node checks its successors by name, so that all nodes of a large cluster are checked by some.
   std::vector<api::Object> others = nodes_.all();
   std::erase_if(others, [&options](const api::Object& node) {
-    return node.name() == options.node_name || !is_ready_node(node) ||
+    return node.name() == options.node_name || !api::is_ready_node(node) ||
            node.annotation(kVtepMacAnnotation).empty();
   });
   std::ranges::sort(others, {}, [&options](const api::Object& node) {
