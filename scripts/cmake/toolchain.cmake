@@ -160,7 +160,7 @@ if(fmt_VERSION VERSION_GREATER_EQUAL 12.2)  # Its core.h would lack fmt::format.
 endif()
 
 add_library(mk_warnings INTERFACE)
-target_compile_options(mk_warnings INTERFACE -Wall -Wextra -Wshadow -Wno-unused-parameter)
+target_compile_options(mk_warnings INTERFACE -Wall -Wextra -Wshadow -Wno-unused-parameter -Werror=thread-safety)
 
 add_library(mk_nghttp2 INTERFACE)
 target_include_directories(mk_nghttp2 SYSTEM INTERFACE ${MK_NGHTTP2_INCLUDE})

@@ -1,12 +1,12 @@
 #include "browser.h"
 
 #include <condition_variable>
-#include <mutex>
 
 #include "claim_reading.h"
 #include "mk/api/record.h"
 #include "mk/base/ids.h"
 #include "mk/base/strings.h"
+#include "mk/base/mutex.h"
 
 namespace mk::backup {
 namespace {
@@ -21,9 +21,9 @@ class PieceBuffer {
   explicit PieceBuffer(std::shared_ptr<restic::Control> control) : control_(std::move(control)) {}
 
   void write(std::string_view bytes) {
-    std::unique_lock lock(mutex_);
+    MutexLock lock(mutex_);
     while (unread_.size() >= kPieceBytes && !control_->stop) {
-      changed_.wait_for(lock, std::chrono::milliseconds(200));
+      lock.wait_until(changed_, std::chrono::steady_clock::now() + std::chrono::milliseconds(200));
       if (is_overdue()) control_->stop = true;
     }
     if (!control_->stop) unread_.append(bytes);
@@ -31,7 +31,7 @@ class PieceBuffer {
   }
 
   void end(Result<void> result) {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     // write() drops bytes after a stop, which a source that was about to end may not have noticed.
     result_ =
         control_->stop ? Error(Reason::kTimeout, "the server has stopped the transfer") : std::move(result);
@@ -40,9 +40,10 @@ class PieceBuffer {
 
   // Waits a moment for a whole piece. The source's error follows its last bytes.
   Result<ReadPiece> take(std::int64_t offset) {
-    std::unique_lock lock(mutex_);
-    changed_.wait_for(lock, std::chrono::seconds(1),
-                      [this] { return result_ || unread_.size() >= kPieceBytes; });
+    MutexLock lock(mutex_);
+    const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(1);
+    while (!result_ && unread_.size() < kPieceBytes && std::chrono::steady_clock::now() < deadline)
+      lock.wait_until(changed_, deadline);
     read_at_ = std::chrono::steady_clock::now();
     if (offset != offset_) return Error(Reason::kConflict, "a piece of the transfer was lost");
     if (unread_.empty() && result_) MK_TRY(*result_);
@@ -52,20 +53,20 @@ class PieceBuffer {
   }
 
   bool is_abandoned() {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     return is_overdue();
   }
 
  private:
-  bool is_overdue() const { return std::chrono::steady_clock::now() - read_at_ > kReaderPatience; }
+  bool is_overdue() const MK_REQUIRES(mutex_) { return std::chrono::steady_clock::now() - read_at_ > kReaderPatience; }
 
   const std::shared_ptr<restic::Control> control_;
-  std::mutex mutex_;
+  Mutex mutex_;
   std::condition_variable changed_;
-  std::string unread_;
-  std::int64_t offset_ = 0;
-  std::optional<Result<void>> result_;
-  std::chrono::steady_clock::time_point read_at_ = std::chrono::steady_clock::now();
+  std::string unread_ MK_GUARDED_BY(mutex_);
+  std::int64_t offset_ MK_GUARDED_BY(mutex_) = 0;
+  std::optional<Result<void>> result_ MK_GUARDED_BY(mutex_);
+  std::chrono::steady_clock::time_point read_at_ MK_GUARDED_BY(mutex_) = std::chrono::steady_clock::now();
 };
 
 }  // namespace

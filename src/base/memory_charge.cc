@@ -4,10 +4,10 @@
 
 #include <algorithm>
 #include <map>
-#include <mutex>
 #include <utility>
 
 #include "mk/base/process_memory.h"
+#include "mk/base/mutex.h"
 
 namespace mk {
 namespace {
@@ -35,7 +35,6 @@ struct ChargedPart {
 };
 
 struct ChargeLedger {
-  std::mutex mutex;
   std::size_t limit = 0, refused = 0;
   std::shared_ptr<MemoryMeter> meter;
   // In the order of MemoryUse.
@@ -68,29 +67,37 @@ struct ChargeLedger {
   }
 };
 
+struct SharedLedger {
+  Mutex mutex;
+  ChargeLedger ledger MK_GUARDED_BY(mutex);
+};
+
 // It is never destroyed, because threads may release charges while the process exits.
-ChargeLedger& charge_ledger() {
-  static auto* const ledger = new ChargeLedger;
-  return *ledger;
+SharedLedger& shared_ledger() {
+  static auto* const shared = new SharedLedger;
+  return *shared;
 }
 
 }  // namespace
 
 void set_memory_limit(std::size_t bytes) {
-  ChargeLedger& ledger = charge_ledger();
-  const std::lock_guard lock(ledger.mutex);
+  SharedLedger& shared = shared_ledger();
+  const MutexLock lock(shared.mutex);
+  ChargeLedger& ledger = shared.ledger;
   ledger.limit = bytes;
   ledger.meter = make_memory_meter();
 }
 
 std::size_t charged_memory(MemoryUse use) {
-  const std::lock_guard lock(charge_ledger().mutex);
-  return charge_ledger().part(use).total;
+  SharedLedger& shared = shared_ledger();
+  const MutexLock lock(shared.mutex);
+  return shared.ledger.part(use).total;
 }
 
 std::size_t refused_charges() {
-  const std::lock_guard lock(charge_ledger().mutex);
-  return charge_ledger().refused;
+  SharedLedger& shared = shared_ledger();
+  const MutexLock lock(shared.mutex);
+  return shared.ledger.refused;
 }
 
 std::string namespace_account(std::string_view ns) {
@@ -122,8 +129,9 @@ Result<void> MemoryCharge::resize(std::size_t bytes) {
     force(bytes);
     return ok();
   }
-  ChargeLedger& ledger = charge_ledger();
-  const std::lock_guard lock(ledger.mutex);
+  SharedLedger& shared = shared_ledger();
+  const MutexLock lock(shared.mutex);
+  ChargeLedger& ledger = shared.ledger;
   if (ledger.grants(use_, account_, bytes - bytes_)) {
     ledger.part(use_).change(account_, std::exchange(bytes_, bytes), bytes);
     return ok();
@@ -146,13 +154,15 @@ Result<void> MemoryCharge::adopt(std::size_t bytes) {
 void MemoryCharge::force(std::size_t bytes) {
   const std::size_t before = std::exchange(bytes_, bytes);
   if (bytes == before || account_.empty()) return;
-  const std::lock_guard lock(charge_ledger().mutex);
-  charge_ledger().part(use_).change(account_, before, bytes);
+  SharedLedger& shared = shared_ledger();
+  const MutexLock lock(shared.mutex);
+  shared.ledger.part(use_).change(account_, before, bytes);
 }
 
 std::size_t MemoryCharge::account_bytes() const {
-  const std::lock_guard lock(charge_ledger().mutex);
-  return charge_ledger().part(use_).held_by(account_);
+  SharedLedger& shared = shared_ledger();
+  const MutexLock lock(shared.mutex);
+  return shared.ledger.part(use_).held_by(account_);
 }
 
 }  // namespace mk

@@ -5,11 +5,11 @@
 #include <condition_variable>
 #include <cstdlib>
 #include <deque>
-#include <mutex>
 #include <system_error>
 #include <thread>
 
 #include "curl_library.h"
+#include "mk/base/mutex.h"
 
 namespace mk::net {
 namespace {
@@ -26,7 +26,7 @@ class HandlePool {
   }
 
   CURL* take(const std::string& trust) {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     const auto found = std::ranges::find(idle_, trust, &IdleHandle::trust);
     if (found == idle_.end()) return curl().easy_init();
     CURL* const handle = found->handle;
@@ -35,7 +35,7 @@ class HandlePool {
   }
 
   void keep(CURL* handle, std::string trust) {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     if (is_closed_) return;  // the process is exiting
     idle_.push_front({handle, std::move(trust), std::chrono::steady_clock::now() + kHandleIdleMax});
     if (idle_.size() > kIdleHandlesMax) close_oldest();
@@ -62,36 +62,40 @@ class HandlePool {
   }
 
   void close() {
-    std::unique_lock lock(mutex_);
-    is_closed_ = true;
-    while (!idle_.empty()) close_oldest();
-    lock.unlock();
+    std::thread expirer;
+    {
+      const MutexLock lock(mutex_);
+      is_closed_ = true;
+      while (!idle_.empty()) close_oldest();
+      expirer = std::move(expirer_);
+    }
     closed_.notify_all();
-    if (expirer_.joinable()) expirer_.join();
+    if (expirer.joinable()) expirer.join();
   }
 
-  void close_oldest() {
+  void close_oldest() MK_REQUIRES(mutex_) {
     curl().cleanup(idle_.back().handle);
     idle_.pop_back();
   }
 
   void expire() {
-    std::unique_lock lock(mutex_);
+    MutexLock lock(mutex_);
     while (!idle_.empty()) {
       const auto until = idle_.back().until;
       if (until <= std::chrono::steady_clock::now())
         close_oldest();
       else
-        closed_.wait_until(lock, until);
+        lock.wait_until(closed_, until);
     }
     is_expiring_ = false;
   }
 
-  std::mutex mutex_;
-  std::deque<IdleHandle> idle_;  // the newest first
+  Mutex mutex_;
+  std::deque<IdleHandle> idle_ MK_GUARDED_BY(mutex_);  // the newest first
   std::condition_variable closed_;
-  std::thread expirer_;  // runs only while handles wait
-  bool is_expiring_ = false, is_closed_ = false;
+  std::thread expirer_ MK_GUARDED_BY(mutex_);  // runs only while handles wait
+  bool is_expiring_ MK_GUARDED_BY(mutex_) = false;
+  bool is_closed_ MK_GUARDED_BY(mutex_) = false;
 };
 
 }  // namespace

@@ -6,11 +6,10 @@
 #include <openssl/ssl.h>
 #include <sys/stat.h>
 
-#include <mutex>
-
 #include "mk/base/sys.h"
 #include "mk/pki/sha256.h"
 #include "trusted_roots.h"
+#include "mk/base/mutex.h"
 
 namespace mk::net {
 namespace {
@@ -53,14 +52,14 @@ std::string file_version(const std::string& path) {
 
 std::shared_ptr<const RootStore> RootStore::of_machine() {
   struct Latest {
-    std::mutex mutex;
-    std::shared_ptr<const RootStore> store;
+    Mutex mutex;
+    std::shared_ptr<const RootStore> store MK_GUARDED_BY(mutex);
   };
   static Latest& latest = *new Latest;  // transfers may still run when the process exits
   pki::Sha256 version;
   version.update(file_version(trusted_roots()));
   for (const std::string& path : files_of_root_directories()) version.update(file_version(path));
-  const std::lock_guard lock(latest.mutex);
+  const MutexLock lock(latest.mutex);
   // An empty store is not kept, because a lack of descriptors looks the same.
   if (!latest.store || latest.store->version_ != version.hex() || latest.store->certificates_.empty())
     latest.store = std::make_shared<const RootStore>(version.hex());

@@ -7,16 +7,19 @@
 namespace mk::kubelet {
 
 TrashKeeper::~TrashKeeper() {
-  const std::lock_guard lock(link_->mutex);
+  const MutexLock lock(link_->mutex);
   link_->keeper = nullptr;
 }
 
 std::function<void(std::string)> TrashKeeper::notifier() const {
   return [link = link_](std::string event) {
-    const std::lock_guard lock(link->mutex);
+    const MutexLock lock(link->mutex);
     if (link->keeper == nullptr) return;
     link->keeper->context_.loop.post([link, event = std::move(event)] {
-      TrashKeeper* keeper = link->keeper;
+      TrashKeeper* keeper = [&] {
+        const MutexLock held(link->mutex);
+        return link->keeper;
+      }();
       if (keeper == nullptr) return;
       if (!event.empty()) keeper->context_.events.node("Warning", "TrashEmptied", event);
       keeper->is_dirty_ = true;

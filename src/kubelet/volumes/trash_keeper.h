@@ -1,16 +1,15 @@
 #pragma once
 
-#include <mutex>
-
 #include "context/context.h"
 #include "mk/rt/event.h"
+#include "mk/base/mutex.h"
 
 namespace mk::kubelet {
 
 // Runs the collector of the node's trash, and records the trash's events.
 class TrashKeeper {
  public:
-  explicit TrashKeeper(Context& context) : context_(context) { link_->keeper = this; }
+  explicit TrashKeeper(Context& context) : context_(context) {}
   ~TrashKeeper();
   TrashKeeper(const TrashKeeper&) = delete;
 
@@ -20,12 +19,14 @@ class TrashKeeper {
 
  private:
   struct Link {
-    std::mutex mutex;
-    TrashKeeper* keeper = nullptr;  // Only the loop's thread changes it.
+    explicit Link(TrashKeeper* owner) : keeper(owner) {}
+
+    Mutex mutex;
+    TrashKeeper* keeper MK_GUARDED_BY(mutex);  // Only the loop's thread changes it.
   };
 
   Context& context_;
-  const std::shared_ptr<Link> link_ = std::make_shared<Link>();
+  const std::shared_ptr<Link> link_ = std::make_shared<Link>(this);
   rt::Event changed_;
   bool is_dirty_ = false;
 };

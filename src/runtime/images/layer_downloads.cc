@@ -62,7 +62,7 @@ LayerDownloads::~LayerDownloads() {
 void LayerDownloads::stop() {
   next_task_ = tasks_.size();
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     is_stopped_ = true;
   }
   changed_.notify_all();
@@ -75,7 +75,7 @@ void LayerDownloads::work() {
 
 Result<void> LayerDownloads::wait(std::size_t index) {
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     unpacked_ = index;
   }
   changed_.notify_all();
@@ -84,8 +84,8 @@ Result<void> LayerDownloads::wait(std::size_t index) {
 }
 
 Result<void> LayerDownloads::await_parents(std::size_t index) {
-  std::unique_lock lock(mutex_);
-  changed_.wait(lock, [&] { return unpacked_ >= index || is_stopped_; });
+  MutexLock lock(mutex_);
+  while (unpacked_ < index && !is_stopped_) lock.wait(changed_);
   if (unpacked_ >= index) return ok();
   return Error(Reason::kInternalError, "a lower layer of the image is missing");
 }
@@ -124,7 +124,7 @@ Result<void> LayerDownloads::receive_patiently(const Descriptor& blob, LayerStre
     }
     if (now + pause > deadline) return received;
     // A cancellation does not notify, so the pause has steps.
-    for (std::unique_lock lock(mutex_); Steady::now() < now + pause; changed_.wait_for(lock, kOutagePause))
+    for (MutexLock lock(mutex_); Steady::now() < now + pause; lock.wait_until(changed_, Steady::now() + kOutagePause))
       if (is_stopped_ || *job_.stop) return received;
   }
 }

@@ -4,12 +4,12 @@
 #include <condition_variable>
 #include <future>
 #include <map>
-#include <mutex>
 #include <string>
 #include <thread>
 #include <vector>
 
 #include "images/install.h"
+#include "mk/base/mutex.h"
 
 namespace mk::runtime {
 
@@ -47,9 +47,9 @@ class LayerDownloads {
   std::map<std::string, std::shared_future<Result<void>>> results_;  // by the blob's digest
   std::atomic<std::size_t> next_task_ = 0;
   std::vector<std::thread> threads_;
-  std::mutex mutex_;          // guards the next two
-  std::size_t unpacked_ = 0;  // so many of the lowest layers are in the store
-  bool is_stopped_ = false;
+  Mutex mutex_;
+  std::size_t unpacked_ MK_GUARDED_BY(mutex_) = 0;  // so many of the lowest layers are in the store
+  bool is_stopped_ MK_GUARDED_BY(mutex_) = false;
   std::condition_variable changed_;
 };
 
