@@ -180,14 +180,15 @@ bool may_write(const Record& before, const Record& after, std::string_view node)
 
 Result<Record> recovered(Record record, std::string_view node) {
   const auto index = record.index_of(node);
-  if (!index) return Error(Reason::kNotFound, fmt::format("node {} has no copy of the volume", node));
+  if (!index) return Error(Reason::kNotFound, fmt::format("node {} has no replica of the volume", node));
   Copy& kept = record.copies[*index];
   if (kept.state == State::kFenced)
     return Error(Reason::kConflict,
-                 fmt::format("node {} has not released its copy yet; start mk there first", node));
+                 fmt::format("node {} has not released its replica yet; start mk there first", node));
   if (kept.report.disk != Disk::kConsistent && kept.report.disk != Disk::kUpToDate)
-    return Error(Reason::kConflict,
-                 fmt::format("the copy on node {} is missing or incomplete; restore a backup instead", node));
+    return Error(
+        Reason::kConflict,
+        fmt::format("the replica on node {} is missing or incomplete; restore a backup instead", node));
   kept.state = State::kCurrent;
   kept.since.clear();
   kept.details.later_peer = {};

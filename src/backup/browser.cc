@@ -5,8 +5,8 @@
 #include "claim_reading.h"
 #include "mk/api/record.h"
 #include "mk/base/ids.h"
-#include "mk/base/strings.h"
 #include "mk/base/mutex.h"
+#include "mk/base/strings.h"
 
 namespace mk::backup {
 namespace {
@@ -58,7 +58,9 @@ class PieceBuffer {
   }
 
  private:
-  bool is_overdue() const MK_REQUIRES(mutex_) { return std::chrono::steady_clock::now() - read_at_ > kReaderPatience; }
+  bool is_overdue() const MK_REQUIRES(mutex_) {
+    return std::chrono::steady_clock::now() - read_at_ > kReaderPatience;
+  }
 
   const std::shared_ptr<restic::Control> control_;
   Mutex mutex_;

@@ -57,7 +57,7 @@ struct SavedPath {
   std::string root, path;  // of the volume and of the file, in the snapshot
 
   Error not_found() const {
-    return Error(Reason::kNotFound, "this copy of the claim has no " + path.substr(root.size()));
+    return Error(Reason::kNotFound, "this backup of the claim has no " + path.substr(root.size()));
   }
 
   Result<void> write_listing(const ByteSink& write) const {

@@ -42,7 +42,7 @@ api::Json job_result(std::vector<Entry> entries, std::int64_t number = 0) {
 Result<void> check_not_copy(const Run& run) {
   if (!run.server.options.is_copy) return ok();
   return Error(Reason::kConflict,
-               "this cluster is a copy of one that still runs, so it does not change the backups");
+               "this is a trial cluster, so it does not change the backups of its original");
 }
 
 void note_newest(DestinationStatus& status, const Ledger& ledger) {

@@ -103,7 +103,7 @@ rt::Task<Result<void>> select_volume(const Run& run, api::Object volume, ClaimNo
     entry.node = users.empty() ? snapshots::node_name_of(run.server.options) : *users.begin();
     if (users.empty()) entry.error = "no running pod mounts it";
   } else if (entry.node.empty()) {
-    entry.error = is_mirrored ? "this release cannot read the record of its copies"
+    entry.error = is_mirrored ? "this release cannot read the record of its replicas"
                               : not_included(entry, volume, users).reason;
   } else if (hold_of(volume).mode != HoldMode::kNone) {
     entry.error = "it is being restored or moved";

@@ -6,8 +6,8 @@
 #include <map>
 #include <utility>
 
-#include "mk/base/process_memory.h"
 #include "mk/base/mutex.h"
+#include "mk/base/process_memory.h"
 
 namespace mk {
 namespace {

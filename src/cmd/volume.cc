@@ -116,7 +116,7 @@ int volumes(std::vector<std::string> arguments) {
   OperationFlags operation;
   operation.declare(flags.flags());
   std::string keep;
-  flags.flags().text("keep", keep, "repair a difference from the copy on this node");
+  flags.flags().text("keep", keep, "repair a difference from the replica on this node");
   const bool mirrors = std::erase(arguments, "--mirrored") > 0,
              is_accepted = std::erase(arguments, "--accept-data-loss") > 0;
   const bool is_deleted = std::erase(arguments, "--deleted") > 0;

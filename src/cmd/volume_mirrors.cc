@@ -55,11 +55,11 @@ Result<void> require_survivor(const MirroredVolume& volume, const std::string& n
   if (!found.ok() && !found.error().is(Reason::kNotFound)) return found.error();
   std::string_view why;
   if (!found.ok() || !api::condition_holds(*found, "Ready"))
-    why = "is not Ready; name the node whose copy is to be kept, and start mk there first";
+    why = "is not Ready; name the node whose replica is to be kept, and start mk there first";
   else if (api::volume::is_withheld(volume.object, node))
-    why = "is a new machine, which has not reported a copy; name the node whose copy is to be kept";
+    why = "is a new machine, which has not reported a replica; name the node whose replica is to be kept";
   else if (api::Object(*found).label(api::mirror::kCapable) != "true")
-    why = "cannot use DRBD, so it has not reported its copy; run `mk check` there";
+    why = "cannot use DRBD, so it has not reported its replica; run `mk check` there";
   return why.empty() ? ok() : Result<void>(Error(Reason::kConflict, fmt::format("node {} {}", node, why)));
 }
 
@@ -79,15 +79,15 @@ std::string comparison_text(const api::mirror::Comparison& last) {
 Result<void> request_comparison(MirroredVolume& volume, const std::string& keep) {
   const api::mirror::Record& record = volume.record;
   if (!record.are_both_current())
-    return Error(Reason::kConflict, "the volume has only one current copy; `mk doctor` says why");
+    return Error(Reason::kConflict, "the volume has only one current replica; `mk doctor` says why");
   for (const api::mirror::Copy& copy : record.copies)
     if (!copy.details.is_reported())
       return Error(Reason::kConflict,
-                   fmt::format("node {} cannot compare its copy; upgrade mk there", copy.node));
+                   fmt::format("node {} cannot compare its replica; upgrade mk there", copy.node));
   if (keep.empty()) return volume.annotate(api::mirror::kVerifyRequest, random_token(16));
   const auto index = record.index_of(keep);
   const api::mirror::Comparison& last = record.comparison();
-  if (!index) return Error(Reason::kNotFound, fmt::format("node {} has no copy of the volume", keep));
+  if (!index) return Error(Reason::kNotFound, fmt::format("node {} has no replica of the volume", keep));
   if (!record.differs() || last.percent >= 0 || last.damaged >= 0)
     return Error(Reason::kConflict,
                  "no difference waits for a decision; run the command without --keep first");
@@ -96,7 +96,7 @@ Result<void> request_comparison(MirroredVolume& volume, const std::string& keep)
     return Error(Reason::kConflict,
                  fmt::format("node {} has not saved the blocks that would be replaced; `mk doctor` says why",
                              other.node));
-  fmt::print("repairing the copy on node {}{}\n", other.node,
+  fmt::print("repairing the replica on node {}{}\n", other.node,
              record.primary == other.node ? ", whose pods are evicted" : "");
   return volume.annotate(api::mirror::kKeepRequest, api::mirror::keep_request(*index, last));
 }
@@ -118,7 +118,7 @@ std::string describe_copies(const api::Object& volume, api::JsonObject& item) {
                                      {"outdatedSince", copy.since},
                                      {"problem", copy.report.problem}});
     out += fmt::format(
-        "{:<32} {:<16} {}{}{}\n", is_primary ? "  copy, in use" : "  copy", copy.node, state,
+        "{:<32} {:<16} {}{}{}\n", is_primary ? "  replica, in use" : "  replica", copy.node, state,
         copy.since.empty() || copy.report.percent >= 0 ? "" : " since " + terminal_text(copy.since),
         copy.report.problem.empty() ? "" : ": " + terminal_text(copy.report.problem));
   }
@@ -147,7 +147,7 @@ Result<void> verify_volume(const KubeconfigChoice& kubeconfig, const api::Key& c
       return read;
     if (const auto kept = volume.record.index_of(keep); kept && !volume.record.copies[*kept].is_current())
       return Error(Reason::kConflict,
-                   fmt::format("the copy on node {} became outdated during the repair, and may get "
+                   fmt::format("the replica on node {} became outdated during the repair, and may get "
                                "the other one's version; see `mk doctor`",
                                keep));
     const api::mirror::Comparison& now = volume.record.comparison();
@@ -162,14 +162,14 @@ Result<void> verify_volume(const KubeconfigChoice& kubeconfig, const api::Key& c
     if (now.result == api::mirror::Verdict::kDifferent)
       return Error(
           Reason::kConflict,
-          fmt::format("the copies of claim {} differ in {} KiB, and mk cannot tell which one is right; "
+          fmt::format("the replicas of claim {} differ in {} KiB, and mk cannot tell which one is right; "
                       "choose one with --keep NODE",
                       claim.str(), differing_bytes(now) >> 10));
-    fmt::print("the copies of claim {} are equal\n", claim.str());
+    fmt::print("the replicas of claim {} are equal\n", claim.str());
     return ok();
   }
   return Error(Reason::kTimeout,
-               "the nodes do not compare the copies; `mk doctor` says why. The request stays");
+               "the nodes do not compare the replicas; `mk doctor` says why. The request stays");
 }
 
 Result<void> recover_volume(const KubeconfigChoice& kubeconfig, const api::Key& claim,
@@ -182,12 +182,13 @@ Result<void> recover_volume(const KubeconfigChoice& kubeconfig, const api::Key& 
       return Error(
           Reason::kConflict,
           fmt::format(
-              "only node {} knows of that copy, and the record has its own as outdated. The current copy "
+              "only node {} knows of that replica, and the record has its own as outdated. The current "
+              "replica "
               "would leave the volume; add --accept-data-loss if it was replaced after the restored snapshot",
               waiting->node));
     const api::Object changed = api::mirror::with_record(volume.object, api::mirror::with_later_peer(record));
     MK_TRY(volume.request("PUT", api::to_json(changed.json())));
-    fmt::print("claim {} has its copies on nodes {} and {} again, and goes on with the newer one\n",
+    fmt::print("claim {} has its replicas on nodes {} and {} again, and goes on with the newer one\n",
                claim.str(), waiting->node, node);
     return ok();
   }
@@ -196,25 +197,27 @@ Result<void> recover_volume(const KubeconfigChoice& kubeconfig, const api::Key& 
   const api::mirror::Copy &kept = record.copies[index], &other = record.copies[1 - index];
   const std::string& dropped = waiting == &kept ? kept.details.later_peer.node : other.node;
   if (dropped.empty())
-    return Error(Reason::kConflict, fmt::format("node {} has the only copy already", node));
+    return Error(Reason::kConflict, fmt::format("node {} has the only replica already", node));
   MK_TRY(require_survivor(volume, node));
   if (record.differs())
-    fmt::print("The copy on node {} differs from the other one in {} KiB, and may be the damaged one.\n",
+    fmt::print("The replica on node {} differs from the other one in {} KiB, and may be the damaged one.\n",
                node, differing_bytes(record.comparison()) >> 10);
   else if (kept.is_current())
     fmt::print(
-        "The copy on node {} is recorded as current. It lacks writes only if its disk failed just before the "
+        "The replica on node {} is recorded as current. It lacks writes only if its disk failed just before "
+        "the "
         "outage, or if the cluster's state was restored.\n",
         node);
   else
-    fmt::print("The copy on node {} lacks all writes since {}.\n", node, terminal_text(kept.since));
+    fmt::print("The replica on node {} lacks all writes since {}.\n", node, terminal_text(kept.since));
   fmt::print(
-      "The copy on node {} would leave the volume. That node would keep its files until you delete them.\n",
+      "The replica on node {} would leave the volume. That node would keep its files until you delete "
+      "them.\n",
       dropped);
   if (!is_accepted)
-    return Error(Reason::kConflict, "nothing was changed; add --accept-data-loss to go on with that copy");
+    return Error(Reason::kConflict, "nothing was changed; add --accept-data-loss to go on with that replica");
   MK_TRY(volume.request("PUT", api::to_json(api::mirror::with_accepted_record(volume.object, alone).json())));
-  fmt::print("claim {} now uses the copy on node {}\n", claim.str(), node);
+  fmt::print("claim {} now uses the replica on node {}\n", claim.str(), node);
   return ok();
 }
 

@@ -57,7 +57,7 @@ void print_lost_files(const api::Json& item) {
 // A server of v1.37.3+mk.3 lists no items.
 void print_moved(const api::Json& result, const mk::volumes::OperationSpec& spec) {
   fmt::print("claim {}/{} is now {}on node {}\n", spec.ns, spec.claim,
-             spec.type == OperationType::kConvert ? "mirrored, with its first copy " : "", spec.node);
+             spec.type == OperationType::kConvert ? "mirrored, with its first replica " : "", spec.node);
   for (const api::Json& item : api::list(result, "items"))
     if (api::str(item, "claim") != spec.claim)
       fmt::print("{} has moved with it, because they share a pod\n", subject_of_item(item));

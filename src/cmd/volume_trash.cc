@@ -75,7 +75,7 @@ int list_deleted_volumes(const KubeconfigChoice& kubeconfig, bool is_json) {
     else
       fmt::print(kRow, entry.id, entry.claim.empty() ? "-" : trash_cell(entry.ns + "/" + entry.claim), node,
                  size_text(entry.bytes), rt::format_time(rt::parse_time(entry.time).value_or(rt::WallTime())),
-                 api::record::name_of(entry.reason), entry.is_outdated ? ", outdated copy" : "",
+                 api::record::name_of(entry.reason), entry.is_outdated ? ", outdated replica" : "",
                  entry.holder.empty() ? "" : ", in use");
   }
   if (is_json)

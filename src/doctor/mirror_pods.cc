@@ -49,7 +49,7 @@ class MirrorUser {
       const Object& node = cluster_.find("nodes", "", copy.node);
       if (!node) return without_second_copy();
       if (const std::string why = obstacle(node); copy.node != own_node_ && !why.empty())
-        return fmt::format("pod {} could not fail over to the copy on node {}: {}", pod_.name(), copy.node,
+        return fmt::format("pod {} could not fail over to the replica on node {}: {}", pod_.name(), copy.node,
                            why);
     }
     return "";
@@ -62,7 +62,7 @@ class MirrorUser {
       if (node.label(api::mirror::kCapable) != "true" || record_.index_of(node.name())) continue;
       if (api::why_excluded(pod_, node, api::StateTaints::kIgnore).empty()) return "";
       if (out.empty())
-        out = fmt::format("it gets no second copy on node {}, because pod {} could not run there: {}",
+        out = fmt::format("it gets no second replica on node {}, because pod {} could not run there: {}",
                           node.name(), pod_.name(), obstacle(node));
     }
     return out;

@@ -62,7 +62,7 @@ TEST_CASE("A pod that cannot follow its mirrored volume is reported before and a
   }
   CHECK_THAT(Site().findings("a", "b", "a"), Contains("its nodeName is a"));
   const Site selecting{.spec = selector};
-  CHECK_THAT(selecting.findings("a", "a", ""), Contains("no second copy on node b"));
+  CHECK_THAT(selecting.findings("a", "a", ""), Contains("no second replica on node b"));
 }
 
 TEST_CASE("A pod that can follow its mirrored volume is not reported, even during a drain", "[doctor]") {

@@ -51,23 +51,25 @@ class MirrorExamination {
     if (record_.differs()) return difference();
     for (const Copy* copy : {&best, &other})
       if (!copy->report.problem.empty())
-        return Finding{
-            subject(), "MirrorProblem",
-            fmt::format("its copy on node {} has a problem: {}", copy->node, excerpt(copy->report.problem)),
-            inspect(AdviceStep::show_log()).on(copy->node)};
+        return Finding{subject(), "MirrorProblem",
+                       fmt::format("its replica on node {} has a problem: {}", copy->node,
+                                   excerpt(copy->report.problem)),
+                       inspect(AdviceStep::show_log()).on(copy->node)};
     if (other.is_needed() && best.report.disk == Disk::kConsistent && other.report.disk != Disk::kUpToDate)
-      return Finding{subject(), "MirrorUnavailable",
-                     fmt::format("its pods wait until the copies on nodes {} and {} have connected; TCP port "
-                                 "{} must be open between them",
-                                 best.node, other.node, record_.port()),
-                     inspect("mk volume list")};
+      return Finding{
+          subject(), "MirrorUnavailable",
+          fmt::format("its pods wait until the replicas on nodes {} and {} have connected; TCP port "
+                      "{} must be open between them",
+                      best.node, other.node, record_.port()),
+          inspect("mk volume list")};
     if (other.is_current()) return std::nullopt;
     return degraded(
         best,
         other.report.percent >= 0
-            ? fmt::format("the copy on node {} has caught up by {} %", other.node, other.report.percent)
-            : fmt::format("the copy on node {} has not reached it yet; TCP port {} must be open between them",
-                          other.node, record_.port()),
+            ? fmt::format("the replica on node {} has caught up by {} %", other.node, other.report.percent)
+            : fmt::format(
+                  "the replica on node {} has not reached it yet; TCP port {} must be open between them",
+                  other.node, record_.port()),
         inspect("mk volume list"));
   }
 
@@ -84,11 +86,11 @@ class MirrorExamination {
       return fmt::format("node {} is a new machine, which has not been given the volume", copy.node);
     if (!ready_.at(copy.node)) return fmt::format("node {} cannot use DRBD", copy.node);
     if (copy.report.disk == Disk::kMissing && copy.report.problem.empty())
-      return fmt::format("node {} has lost the files of its copy", copy.node);
+      return fmt::format("node {} has lost the files of its replica", copy.node);
     if (copy.report.problem.empty() ||
         (copy.is_current() && copy.report.disk != Disk::kFailed && copy.report.disk != Disk::kMissing))
       return "";
-    return fmt::format("the copy on node {} has a problem: {}", copy.node, excerpt(copy.report.problem));
+    return fmt::format("the replica on node {} has a problem: {}", copy.node, excerpt(copy.report.problem));
   }
 
   Advice advice_for(const Copy& troubled) const {
@@ -104,10 +106,10 @@ class MirrorExamination {
     return {
         subject(), "MirrorUnavailable",
         fmt::format(
-            "its pods wait, because node {} reports a copy on node {} that the restored record lacks, and "
+            "its pods wait, because node {} reports a replica on node {} that the restored record lacks, and "
             "that may be newer",
             waiting.node, later),
-        decide(recover(later), "puts that copy back into the record")};
+        decide(recover(later), "puts that replica back into the record")};
   }
 
   // The choice of a copy replaces data, so it is not offered as a command.
@@ -116,16 +118,16 @@ class MirrorExamination {
     std::string problems;
     for (const Copy& copy : record_.copies)
       if (!copy.report.problem.empty())
-        problems += fmt::format(". Afterwards, see to the copy on node {}: {}", copy.node,
+        problems += fmt::format(". Afterwards, see to the replica on node {}: {}", copy.node,
                                 excerpt(copy.report.problem));
     return {subject(), "MirrorDiffers",
             fmt::format(
-                "its copies on nodes {} and {} differ in {} KiB, and {}{}", record_.copies[0].node,
+                "its replicas on nodes {} and {} differ in {} KiB, and {}{}", record_.copies[0].node,
                 record_.copies[1].node, last.blocks * api::mirror::kBlockBytes >> 10,
                 last.damaged >= 0
                     ? "the nodes are repairing that"
                     : fmt::format("mk cannot tell which one is right. {}. Check the application's data and "
-                                  "the disks, then choose a copy with `mk volume verify {} --keep NODE`",
+                                  "the disks, then choose a replica with `mk volume verify {} --keep NODE`",
                                   record_.primary.empty() ? "Neither is mounted meanwhile"
                                                           : "The volume neither moves nor fails over",
                                   claim_),
@@ -135,10 +137,10 @@ class MirrorExamination {
 
   Finding degraded(const Copy& best, const std::string& why, Advice advice) const {
     return {subject(), "MirrorDegraded",
-            fmt::format("only its copy on node {} is current, and {}{}", best.node, why,
+            fmt::format("only its replica on node {} is current, and {}{}", best.node, why,
                         best.report.problem.empty()
                             ? ""
-                            : ". The current copy has a problem: " + excerpt(best.report.problem)),
+                            : ". The current replica has a problem: " + excerpt(best.report.problem)),
             std::move(advice)};
   }
 
@@ -151,17 +153,20 @@ class MirrorExamination {
     if (trouble(left).empty() && api::mirror::recovered(record_, left.node).ok()) {
       out.what +=
           record_.differs()
-              ? fmt::format(". The copy on node {} differs from it, and may be damaged", left.node)
+              ? fmt::format(". The replica on node {} differs from it, and may be damaged", left.node)
           : left.is_current()
-              ? fmt::format(". The copy on node {} has not been compared with it since it was last attached",
-                            left.node)
-              : fmt::format(". The copy on node {} is outdated since {}", left.node, excerpt(left.since));
+              ? fmt::format(
+                    ". The replica on node {} has not been compared with it since it was last attached",
+                    left.node)
+              : fmt::format(". The replica on node {} is outdated since {}", left.node, excerpt(left.since));
       out.advice = Advice::decision(
           {recover(left.node)},
-          fmt::format("only if the copy on node {} is lost for good; it says what would be lost", lost.node));
+          fmt::format("only if the replica on node {} is lost for good; it says what would be lost",
+                      lost.node));
     } else if (has_backup_) {
       out.what += fmt::format(
-          ". If both copies are lost, delete the Nodes of machines that are gone, and run `mk backup restore "
+          ". If both replicas are lost, delete the Nodes of machines that are gone, and run `mk backup "
+          "restore "
           "--node {}`",
           lost.node);
     }

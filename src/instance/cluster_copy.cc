@@ -62,7 +62,7 @@ CopyNotice describe_copy(const DataDirectory& paths) {
   const auto original = read_file(paths.copy_mark());
   if (!original.ok()) return {};
   return {
-      "this cluster is a copy of one that was running at " + std::string(trim(*original)) +
+      "this is a trial cluster of the one that was running at " + std::string(trim(*original)) +
           ", so it holds no virtual IP or pool address, uploads no snapshot, orders no ACME certificate and "
           "accepts no other server",
       "rm " + paths.copy_mark() + " && systemctl restart mk    # only after the original is off for good"};

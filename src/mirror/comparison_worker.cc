@@ -70,7 +70,7 @@ rt::Task<> ComparisonWorker::run_step(std::shared_ptr<ComparisonWorker> /*alive*
   if (failures_ > kFailuresUnreported)
     problems_.report(kComparisonFails,
                      {"", "MirrorProblem",
-                      fmt::format("it cannot compare its copy of the mirrored volume {}: {}", name_.volume,
+                      fmt::format("it cannot compare its replica of the mirrored volume {}: {}", name_.volume,
                                   done.error().message())});
   if (comparer_.retired().empty())
     problems_.resolve(kBlocksReplaced);
@@ -79,7 +79,8 @@ rt::Task<> ComparisonWorker::run_step(std::shared_ptr<ComparisonWorker> /*alive*
         kBlocksReplaced,
         {"", "MirrorRepaired",
          fmt::format(
-             "its copy of the mirrored volume {} differed from the other one, so one of the disks has lost "
+             "its replica of the mirrored volume {} differed from the other one, so one of the disks has "
+             "lost "
              "or "
              "changed data. The blocks that were replaced are in {}; delete that directory when you have "
              "checked the application's data",

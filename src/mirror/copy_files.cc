@@ -65,7 +65,7 @@ Result<void> allocate_file(const std::string& path, std::int64_t bytes) {
   if (bytes > info.st_size && bytes - info.st_size > spare)
     return Error(
         Reason::kServiceUnavailable,
-        fmt::format("the copy needs {} MiB more, which would leave less than a tenth of its disk free",
+        fmt::format("the replica needs {} MiB more, which would leave less than a tenth of its disk free",
                     (bytes - info.st_size) / kMiB));
   if (::fallocate(file.get(), 0, 0, bytes) != 0 || ::fsync(file.get()) != 0)
     return sys_error("allocate", path);

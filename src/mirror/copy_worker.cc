@@ -90,15 +90,15 @@ rt::Task<> CopyWorker::run() {
     if (is_left_over && seen_.key.empty() && !seen_.is_broken) co_return;
     // The files have all synced data only after a replay of the journal, which must not change the copy.
     if (is_left_over)
-      problems_.report(
-          "", {"", "MirrorLeftOver",
-               fmt::format("it keeps a copy that the mirrored volume {} no longer has, in {}", name_.volume,
-                           files_.path()),
-               Advice::decision({AdviceStep::on_machine("cd {}", {files_.path()}),
-                                 AdviceStep::on_machine("cp --sparse=always data.img readable.img"),
-                                 AdviceStep::on_machine("mount -o loop readable.img /mnt")},
-                                "if you need its data: copy that, then delete the directory")
-                   .on("that machine")});
+      problems_.report("",
+                       {"", "MirrorLeftOver",
+                        fmt::format("it keeps a replica that the mirrored volume {} no longer has, in {}",
+                                    name_.volume, files_.path()),
+                        Advice::decision({AdviceStep::on_machine("cd {}", {files_.path()}),
+                                          AdviceStep::on_machine("cp --sparse=always data.img readable.img"),
+                                          AdviceStep::on_machine("mount -o loop readable.img /mnt")},
+                                         "if you need its data: copy that, then delete the directory")
+                            .on("that machine")});
     else
       problems_.resolve("");
     if (!acted.ok()) co_await context_.clock.sleep_for(kPoll);
@@ -167,10 +167,10 @@ rt::Task<Result<void>> CopyWorker::inspect(bool is_left_over) {
   else
     problems_.report(kUnsafeStorage,
                      {"", "MirrorProblem",
-                      fmt::format("a power cut can damage its copy of the mirrored volume {}: {}",
+                      fmt::format("a power cut can damage its replica of the mirrored volume {}: {}",
                                   name_.volume, found_.durable.error().message())});
   if (found_.is_broken && !seen_.is_broken)
-    kLog.warn("a copy of a mirrored volume is not used, because a file is missing, malformed or too short",
+    kLog.warn("a replica of a mirrored volume is not used, because a file is missing, malformed or too short",
               "path", files_.path());
   co_return ok();
 }
@@ -259,7 +259,7 @@ bool CopyWorker::must_wait(Action action) {
   if (now < retry_at_) return true;
   if (is_connect && retries_.failures() > 4 && problem_.empty())
     set_problem(
-        Error(Reason::kConflict, "DRBD keeps ending the connection to the other copy; `dmesg` says why"));
+        Error(Reason::kConflict, "DRBD keeps ending the connection to the other replica; `dmesg` says why"));
   retry_at_ = now + retries_.next();
   return false;
 }
@@ -297,7 +297,7 @@ std::function<Result<void>()> CopyWorker::work_on_files(Action action) {
   std::int64_t bytes = api::mirror::device_bytes(volume_);
   if (action == Action::kCreate && peer.bytes > bytes)
     return [size = peer.bytes >> 20]() -> Result<void> {
-      return Error(Reason::kConflict, fmt::format("the other copy is larger than the volume, as after a "
+      return Error(Reason::kConflict, fmt::format("the other replica is larger than the volume, as after a "
                                                   "restored snapshot; raise the claim's request to {}Mi",
                                                   size));
     };
@@ -342,7 +342,7 @@ std::function<Result<void>()> CopyWorker::work_of(Action action) {
             MK_TRY(resource.demote());
             [[fallthrough]];
           case Action::kConnect:
-            if (!link) return Error(Reason::kInvalid, "the other copy has no valid key or address");
+            if (!link) return Error(Reason::kInvalid, "the other replica has no valid key or address");
             MK_TRY(ports->protect(*link));
             return connect_resource(name.resource(), *link, can_compare);
           case Action::kDisconnect:
@@ -364,7 +364,7 @@ std::function<Result<void>()> CopyWorker::work_of(Action action) {
 rt::Task<Result<void>> CopyWorker::perform(Action action) {
   if (const std::string_view name = kActionNames.at(static_cast<std::size_t>(action));
       !name.empty() && problem_.empty())
-    kLog.info("changing a copy of a mirrored volume", "volume", name_.volume, "step", name);
+    kLog.info("changing a replica of a mirrored volume", "volume", name_.volume, "step", name);
   if (action == Action::kAbort) co_return co_await abort();
   if (action == Action::kSetAside) co_return co_await set_aside();
   if (action != Action::kMount && action != Action::kUnmount)
@@ -396,8 +396,8 @@ rt::Task<Result<void>> CopyWorker::abort() {
     const std::string why = fmt::format(
         "The node has stopped using the mirrored volume {}, because {}.", name_.volume,
         !has_disk                        ? "its disk has failed"
-        : seen_.frozen_for >= kStopAfter ? "it reaches neither the other copy nor a quorum of servers"
-                                         : "its copy is no longer current");
+        : seen_.frozen_for >= kStopAfter ? "it reaches neither the other replica nor a quorum of servers"
+                                         : "its replica is no longer current");
     for (const std::string& uid : users) context_.options.evict_pod(uid, why);
     MK_CO_TRY(co_await context_.pool.run(
         [users, resource = resource_, file_system = file_system_]() -> Result<void> {
@@ -460,7 +460,8 @@ rt::Task<Result<void>> CopyWorker::grow(Record record) {
 void CopyWorker::set_problem(const Result<void>& result) {
   std::string text = problem_text(result);
   if (!text.empty() && text != problem_)
-    kLog.warn("a copy of a mirrored volume has a problem, will retry", "volume", name_.volume, "error", text);
+    kLog.warn("a replica of a mirrored volume has a problem, will retry", "volume", name_.volume, "error",
+              text);
   problem_ = std::move(text);
 }
 
@@ -472,8 +473,9 @@ void CopyWorker::count_disk_failure(const Record& record) {
   if (found_.key != own_key_ || record.comparison().percent < 0)
     read_failures_ = 0;
   else if (fails && before.is_mirrored() && ++read_failures_ == kReadFailuresMax)
-    kLog.error("the disk cannot read a copy of a mirrored volume, so the copy is rebuilt; check the disk",
-               "path", files_.path());
+    kLog.error(
+        "the disk cannot read a replica of a mirrored volume, so the replica is rebuilt; check the disk",
+        "path", files_.path());
 }
 
 std::string CopyWorker::problem() const {
@@ -483,7 +485,7 @@ std::string CopyWorker::problem() const {
            "and "
            "back, so that mk checks it";
   return has_disk_failed_ ? "its disk has failed a read or a write, which `dmesg` shows; keep that disk "
-                            "until the other copy is current"
+                            "until the other replica is current"
                           : problem_;
 }
 
@@ -493,17 +495,17 @@ std::string CopyWorker::obstacle() const {
   if (!seen_.problem.empty()) return seen_.problem;
   const auto &own = assigned.record.copies[assigned.index],
              &peer = assigned.record.copies[1 - assigned.index];
-  if (!own.is_current()) return "the copy on this node is outdated";
-  if (own.report.disk == api::mirror::Disk::kMissing) return "the copy on this node is missing";
+  if (!own.is_current()) return "the replica on this node is outdated";
+  if (own.report.disk == api::mirror::Disk::kMissing) return "the replica on this node is missing";
   if (!peer.node.empty() && assigned.record.primary == peer.node) return "node " + peer.node + " is using it";
   if (const std::string& later = own.details.later_peer.node; !later.empty())
-    return "the restored record lacks the copy on node " + later + "; see `mk doctor`";
+    return "the restored record lacks the replica on node " + later + "; see `mk doctor`";
   if (seen_.history.lineage == lineage_ && assigned.record.sequence < seen_.history.record_sequence)
-    return "the cluster's state is older than this copy; start node " + peer.node +
+    return "the cluster's state is older than this replica; start node " + peer.node +
            ", or see the limits in docs/mirrored-volumes.md";
-  if (assigned.record.differs()) return "its copies differ; see `mk doctor`";
-  if (!peer.is_needed() || seen_.is_verified) return "the node is preparing its copy";
-  return "the copy on this node must be compared with that on node " + peer.node + "; see `mk doctor`";
+  if (assigned.record.differs()) return "its replicas differ; see `mk doctor`";
+  if (!peer.is_needed() || seen_.is_verified) return "the node is preparing its replica";
+  return "the replica on this node must be compared with that on node " + peer.node + "; see `mk doctor`";
 }
 
 rt::Task<Result<void>> CopyWorker::open(std::shared_ptr<void>& hold) {

@@ -14,10 +14,11 @@ using Choice = std::optional<Step>;
 constexpr char kStaleFiles[] =
     "its files are older than those that the node has last used, or were copied while in use";
 constexpr char kOnlyStaleFiles[] =
-    "; put the right ones back, or delete the file `history` in the copy's directory to use them as they are";
+    "; put the right ones back, or delete the file `history` in the replica's directory to use them as they "
+    "are";
 constexpr char kDisplacedFiles[] =
-    "its files were moved, replaced or deleted while in use, so a reboot would lose this copy; make a "
-    "backup, and drain the node. It rebuilds its copy when a pod uses the other one";
+    "its files were moved, replaced or deleted while in use, so a reboot would lose this replica; make a "
+    "backup, and drain the node. It rebuilds its replica when a pod uses the other one";
 
 // The rules for a copy that its volume keeps. The first one that applies gives the step.
 class Decision {

@@ -80,7 +80,7 @@ Result<LoopDevice> open_data_device(const CopyFiles& files) {
                                                static_cast<unsigned>(files.sector_bytes())));
   // Unlike the flag of a new device, this request fails if the kernel would use the page cache.
   if (!syncs_direct_io || ::ioctl(out.fd.get(), LOOP_SET_DIRECT_IO, 1) != 0)
-    Log("mirror").warn("a copy of a mirrored volume has no direct I/O, so large writes are slow", "path",
+    Log("mirror").warn("a replica of a mirrored volume has no direct I/O, so large writes are slow", "path",
                        files.path(), "sector_bytes", files.sector_bytes());
   return out;
 }

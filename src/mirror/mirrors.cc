@@ -19,9 +19,9 @@ using namespace api::mirror;
 constexpr auto kHostCheckPeriod = std::chrono::seconds(10), kModuleCheckPeriod = std::chrono::seconds(120);
 
 constexpr Metric kCurrent{"mk_mirror_copy_current", "gauge",
-                          "1 if this node's copy of the volume is current."},
+                          "1 if this node's replica of the volume is current."},
     kMirrored{"mk_mirror_in_sync", "gauge",
-              "1 if every write to the volume reaches both copies, and they do not differ."},
+              "1 if every write to the volume reaches both replicas, and they do not differ."},
     kOutOfSync{"mk_mirror_out_of_sync_bytes", "gauge", "The bytes that a resynchronization has yet to copy."};
 
 client::ListOptions volumes_with(std::string_view label, const std::string& node) {
@@ -55,7 +55,7 @@ class NodeMirrors : public Mirrors {
     if (name && workers_.contains(*name)) co_return co_await workers_.at(*name)->open(hold);
     co_return Error(Reason::kServiceUnavailable,
                     fmt::format("the mirrored volume {} is not available: {}", volume.name(),
-                                host_.ok() ? "this node has no copy of it yet"
+                                host_.ok() ? "this node has no replica of it yet"
                                            : host_.error().message() + "; see `mk check`"));
   }
 
@@ -139,7 +139,7 @@ class NodeMirrors : public Mirrors {
   void add_worker(const CopyName& name) {
     if (workers_.contains(name)) return;
     const auto worker = workers_[name] = std::make_shared<CopyWorker>(context_, name);
-    tasks_.spawn("a copy of a mirrored volume", work(worker));
+    tasks_.spawn("a replica of a mirrored volume", work(worker));
   }
 
   rt::Task<> work(std::shared_ptr<CopyWorker> worker) {

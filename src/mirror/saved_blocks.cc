@@ -57,7 +57,7 @@ Result<void> SavedBlocks::add(const std::vector<std::int64_t>& marked) const {
       bytes > std::max<std::int64_t>(spare, 1 << 20))
     return Error(
         Reason::kServiceUnavailable,
-        fmt::format("its disk has no room for the {} MiB that differ from the other copy", bytes >> 20));
+        fmt::format("its disk has no room for the {} MiB that differ from the other replica", bytes >> 20));
   MK_ASSIGN(const BlockReader reader, BlockReader::open(files_.data()));
   if (sys::mkdir(path_, 0700) != 0 && errno != EEXIST) return sys_error("create", path_);
   const UniqueFd image(sys::open(path_ + kSavedImage, O_WRONLY | O_CREAT | O_CLOEXEC, 0600));

@@ -52,7 +52,7 @@ class CopyShutdown {
     kill_pods(*users);
     if (resource_.fail_io().ok())
       Log("mirror").warn(
-          "the pods of a mirrored volume were killed, because it lost its other copy during the shutdown",
+          "the pods of a mirrored volume were killed, because it lost its other replica during the shutdown",
           "volume", volume_);
   }
 

@@ -6,10 +6,10 @@
 #include <openssl/ssl.h>
 #include <sys/stat.h>
 
+#include "mk/base/mutex.h"
 #include "mk/base/sys.h"
 #include "mk/pki/sha256.h"
 #include "trusted_roots.h"
-#include "mk/base/mutex.h"
 
 namespace mk::net {
 namespace {

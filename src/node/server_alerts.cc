@@ -39,7 +39,7 @@ rt::Task<> ServerAlerts::stop() {
 
 rt::Task<Result<api::Json>> ServerAlerts::operate(apiserver::OperationCall call) {
   if (options_.is_copy && call.method == "POST")
-    co_return Error(Reason::kBadRequest, "this cluster runs as a copy, which sends no alerts");
+    co_return Error(Reason::kBadRequest, "this is a trial cluster, which sends no alerts");
   co_return co_await service_->operate(std::move(call.method), std::move(call.rest), std::move(call.body));
 }
 

@@ -151,10 +151,11 @@ Result<std::vector<Trashed>> choose_trashed(const OperationSpec& spec, std::vect
   if (newest == all.end() && !has_id && outdated != all.end())
     return Error(
         Reason::kNotFound,
-        fmt::format("the trash has only an outdated copy of that mirrored volume, which --id {} selects. If "
-                    "the node of the current copy was off at the deletion, start it, and `mk doctor` names "
-                    "its files",
-                    outdated->entry.id));
+        fmt::format(
+            "the trash has only an outdated replica of that mirrored volume, which --id {} selects. If "
+            "the node of the current replica was off at the deletion, start it, and `mk doctor` names "
+            "its files",
+            outdated->entry.id));
   if (newest == all.end())
     return Error(
         Reason::kNotFound,

@@ -55,7 +55,7 @@ TEST_CASE("an undelete takes the entries of the last event") {
     std::vector<std::string> notes;
     const auto refused = choose_trashed({.ns = "shop", .claim = "data"}, {all.back()}, {}, notes);
     CHECK_THAT(refused.error().message(),
-               Catch::Contains("only an outdated copy") && Catch::Contains("--id 5"));
+               Catch::Contains("only an outdated replica") && Catch::Contains("--id 5"));
   }
 }
 

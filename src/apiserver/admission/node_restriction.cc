@@ -319,8 +319,8 @@ class NodeWrite {
         return ok();
     }
     return refuse(
-        "node \"{}\" may only remove the finalizer {} from a volume, and report {} or its copy in {}", node_,
-        kLocalPathFinalizer, kLocalPathData, api::mirror::kRecord);
+        "node \"{}\" may only remove the finalizer {} from a volume, and report {} or its replica in {}",
+        node_, kLocalPathFinalizer, kLocalPathData, api::mirror::kRecord);
   }
 
   Result<void> check_token() {

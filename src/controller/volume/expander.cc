@@ -99,7 +99,8 @@ rt::Task<Result<void>> VolumeExpander::expand_mirrored(Object claim, Object volu
   }
   if (!fits && volume.annotation(api::mirror::kSizeRequest) == std::to_string(bytes)) co_return ok();
   if (!fits)
-    event(claim, "Normal", "Resizing", "waiting for the nodes of both copies to confirm that they have room");
+    event(claim, "Normal", "Resizing",
+          "waiting for the nodes of both replicas to confirm that they have room");
   const Object changed = api::edited(corev1::PersistentVolume(volume), [&](auto& draft) {
     if (!fits) return draft.metadata().annotations()[api::mirror::kSizeRequest].set(std::to_string(bytes));
     draft.metadata().annotations()[api::mirror::kSizeRequest].erase();

@@ -1,8 +1,8 @@
 #pragma once
 
 #include "context/context.h"
-#include "mk/rt/event.h"
 #include "mk/base/mutex.h"
+#include "mk/rt/event.h"
 
 namespace mk::kubelet {
 

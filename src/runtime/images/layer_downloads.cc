@@ -124,7 +124,8 @@ Result<void> LayerDownloads::receive_patiently(const Descriptor& blob, LayerStre
     }
     if (now + pause > deadline) return received;
     // A cancellation does not notify, so the pause has steps.
-    for (MutexLock lock(mutex_); Steady::now() < now + pause; lock.wait_until(changed_, Steady::now() + kOutagePause))
+    for (MutexLock lock(mutex_); Steady::now() < now + pause;
+         lock.wait_until(changed_, Steady::now() + kOutagePause))
       if (is_stopped_ || *job_.stop) return received;
   }
 }

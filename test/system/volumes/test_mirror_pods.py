@@ -75,7 +75,7 @@ class MirrorPods(unittest.TestCase):
         self.assertIn("node a is a new machine", recover("a").stderr)
         self.api.patch("merge", "/api/v1/nodes/a/status", {"status": {"conditions": [{"type": "Ready", "status": "Unknown"}]}})
         self.assertIn("node a is not Ready", recover("a").stderr)
-        self.assertIn("now uses the copy on node b", recover("b").stdout)
+        self.assertIn("now uses the replica on node b", recover("b").stdout)
 
     def test_a_deleted_volume_that_is_still_bound_gets_a_new_second_copy(self):
         self.api.delete(self.volume)

@@ -106,10 +106,10 @@ class Clusters(Successors):
         self.assertIn("already answers at --virtual-ip", failure(spare))
         pathlib.Path(spare.host.folder, "token").write_text(self.token)
         restore = section_blocks("recovery.md", "Restoring on a new machine")[1]
-        self.assertIn("is a copy", shell(spare, restore, SNAPSHOT=self.snapshot).stdout)
+        self.assertIn("is a trial cluster", shell(spare, restore, SNAPSHOT=self.snapshot).stdout)
         self.original.stop()
         spare.start().api.get(MAPS + "/kept")
-        self.assertIn("copy", failure(self.joining(spare)))
+        self.assertIn("trial cluster", failure(self.joining(spare)))
         save(spare)
         self.assertEqual(self.uploaded(), [self.snapshot])
         self.assertFalse(holds_virtual_ip(spare))

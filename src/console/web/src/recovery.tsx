@@ -196,7 +196,7 @@ export function DeletedVolumes(): JSX.Element {
     link('v1', 'Node', entry.node),
     bytes(Number(entry.bytes ?? 0)),
     ago(String(entry.time)),
-    `${entry.reason}${entry.outdated ? ', outdated copy' : ''}`,
+    `${entry.reason}${entry.outdated ? ', outdated replica' : ''}`,
     allowed && entry.claim ? (
       <button key={entry.id} type="button" onClick={() => setChosen(entry)}>
         Undelete

@@ -56,7 +56,7 @@ export function DataSafety(): JSX.Element {
             feed?.loaded && joined([`${saved.length} of ${bound.length}`, oldest && <>the oldest from {ago(oldest)}</>]),
           ],
           [
-            'Mirrors with two current copies',
+            'Mirrors with two current replicas',
             mirrors.length > 0 && (
               <a href="#/mirrors" class={whole.length < mirrors.length ? 'bad' : ''}>
                 {whole.length} of {mirrors.length}

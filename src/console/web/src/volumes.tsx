@@ -108,7 +108,7 @@ export function Mirrors({ volumes }: { volumes: Thing[] }): JSX.Element {
   });
   return (
     <section>
-      <Table columns={['Claim', 'Size', 'First copy', 'Second copy', 'Volume']} rows={rows} />
+      <Table columns={['Claim', 'Size', 'First replica', 'Second replica', 'Volume']} rows={rows} />
     </section>
   );
 }

@@ -34,8 +34,8 @@ function Data({ claim, volume, nodes }: { claim?: string; volume?: Thing; nodes:
           ['Node', volume && link('v1', 'Node', dataNode(volume))],
           ['Last backup', volume && (ago(lastBackup(volume)) ?? 'none')],
           ['Not in the last backup', volume?.metadata.annotations?.['mk.io/not-saved']],
-          ['First copy', first],
-          ['Second copy', second],
+          ['First replica', first],
+          ['Second replica', second],
           ['If the claim is deleted', claim && deletionText(volume)],
         ]}
       />
