@@ -88,6 +88,20 @@ TEST_CASE("A failed Job of a CronJob is a finding until a later one completes", 
   CHECK(outline(failed + job("30", "Complete")).empty());
 }
 
+TEST_CASE("A Job that blocks its CronJob for half a day is reported, unless it has a deadline", "[doctor]") {
+  const auto with = [](const std::string& policy, const std::string& created, const std::string& spec) {
+    return outline(
+        "cronjobs: [{metadata: {name: c, uid: c}, spec: {concurrencyPolicy: " + policy +
+        ", jobTemplate: {spec: {template: {}}}}}]\njobs: [{metadata: {name: j, creationTimestamp: '" +
+        created + ":00:00Z', ownerReferences: [{uid: c, controller: true}]}, spec: {" + spec +
+        "}, status: {active: 1}}]");
+  };
+  CHECK(with("Forbid", "2025-12-31T12", "") == "cronjob c");
+  CHECK(with("Forbid", "2025-12-31T14", "").empty());
+  CHECK(with("Allow", "2025-12-31T12", "").empty());
+  CHECK(with("Forbid", "2025-12-31T12", "activeDeadlineSeconds: 90000").empty());
+}
+
 TEST_CASE("No finalizer is removed from a claim or from the owner of other objects", "[doctor]") {
   const std::string stuck =
       "[{metadata: {name: x, uid: u, finalizers: [a.example/b], deletionTimestamp: '2026-01-01T00:00:00Z'}}]";

@@ -143,6 +143,27 @@ void examine_cleaned_jobs(const Cluster& cluster, Report& report) {
   }
 }
 
+// A Job that never ends stops its CronJob. Long runs with a frequent schedule are also used on purpose, so
+// the patience is that of the alert KubeJobNotCompleted, and a Job with a deadline is left to that.
+void examine_blocking_jobs(const Cluster& cluster, Report& report) {
+  constexpr std::int64_t kLongRun = std::int64_t{12} * 3600;
+  for (const Object& job : cluster.all("jobs")) {
+    const Object& owner = workload_of(cluster, job);
+    if (owner.kind() != "CronJob" || has_finished(job) || age_of(cluster, job) <= kLongRun) continue;
+    const auto spec = api::batchv1::CronJob(owner).spec();
+    if (spec.concurrency_policy() != api::batchv1::ConcurrencyPolicy::kForbid || spec.suspend().is_true() ||
+        Job(job).spec().active_deadline_seconds() || report.mentions(cluster.subject_of(owner)))
+      continue;
+    report.add(
+        finding_about(cluster, owner, "CronJobBlocked",
+                      {fmt::format("its Job {} has not finished for more than 12 hours, and with "
+                                   "concurrencyPolicy Forbid no other one starts. If the Job needs that "
+                                   "long, give it an activeDeadlineSeconds",
+                                   job.name()),
+                       describe(job)}));
+  }
+}
+
 void examine_autoscaler(const Cluster& cluster, const Object& object, Report& report) {
   const api::autoscalingv2::HorizontalPodAutoscaler autoscaler(object);
   // ScalingDisabled means that the target was scaled to zero on purpose.
@@ -226,6 +247,7 @@ void examine_workloads(const Cluster& cluster, const Events& warnings, Report& r
   for (const Object& each : cluster.all("deployments")) examine_progress(cluster, each, report);
   examine_failed_jobs(cluster, warnings, report);
   examine_cleaned_jobs(cluster, report);
+  examine_blocking_jobs(cluster, report);
   for (const Object& each : cluster.all("autoscalers")) examine_autoscaler(cluster, each, report);
   for (const Object& each : cluster.all("budgets")) examine_budget(cluster, each, report);
 }
