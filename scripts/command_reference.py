@@ -48,7 +48,8 @@ The sections omit these flags, which most commands take ([precedence](configurat
 | command | fields |
 |---|---|
 | `mk alert test` | `items` with `name` and `error` (empty if the receiver has accepted) |
-| `mk alert list`, `silence`, `unsilence` | `items` ([alerts](alerts.md#the-json-webhook)), `silences`, `receivers`, `site`, `sender`, `checkedAt` |
+| `mk alert list`, `silence`, `unsilence` | `items` ([alerts](alerts.md#the-json-webhook)), `silences`, `receivers`, `site`, \
+`sender`, `checkedAt` |
 | `mk certificate check` | `items` with `name`, `expires`, `daysLeft`, `purpose` |
 | `mk images` | `items` with `id`, `names`, `digests`, `size`, `pinned`, `platform` |
 | `mk secrets-encrypt` | `enabled`, `resources`, `key`, `rewritten` |

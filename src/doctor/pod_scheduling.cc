@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "mk/api/any_object.h"
 #include "mk/api/node_selector.h"
 #include "mk/api/pod_amounts.h"
 #include "mk/base/strings.h"

@@ -15,8 +15,8 @@ class Podman:
             host.run("mount", "-t", "tmpfs", "podman", path)
         folder = os.path.join(host.folder, "podman")
         self.words = [programs.need("podman"), "--root", folder, "--network-config-dir", folder + "/networks",
-                       "--storage-driver", "overlay", "--runtime", "runc", "--cgroup-manager", "cgroupfs",
-                       "--events-backend", "none"]
+                      "--storage-driver", "overlay", "--runtime", "runc", "--cgroup-manager", "cgroupfs",
+                      "--events-backend", "none"]
 
     def __call__(self, *words, stdin="/dev/null", check=True):
         return self.host.run("sh", "-c", f"exec {shlex.join([*self.words, *words])} < {shlex.quote(stdin)}", check=check)

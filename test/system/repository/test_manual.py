@@ -60,7 +60,8 @@ class Manual(unittest.TestCase):
 
     def test_tutorial(self):
         """images/test_from_laptop.py runs the commands of the laptop."""
-        nodes, deploy, publish, token, join, scale, _, _, _, claim, serve, save, restore, delete_agent, fetch = blocks("tutorial.md")
+        (nodes, deploy, publish, token, join, scale, _, _, _, claim, serve, save, restore, delete_agent,
+         fetch) = blocks("tutorial.md")
         debian_restic()
         disk = pathlib.Path(fixture.lab.folder, "tutorial-disk")
         disk.mkdir()
