@@ -60,12 +60,12 @@ inline constexpr FindingReasonRow kFindingReasons[] = {
     {"StoreNotReceived", Severity::kWarning,
      "this server or witness is joining, and the leader has not reached its peer port"},
     {"StoreRebuilding", Severity::kCritical,
-     "this server has lost log entries and [gets its store from the leader](../damage.md#a-damaged-server). "
+     "this server has lost log entries and [gets its store from the leader](damage.md#a-damaged-server). "
      "Without a leader, reset a server that does not have this finding"},
     {"StoreDamaged", Severity::kWarning,
      "store files were set aside in `server/damaged/`; the finding stays until you remove them"},
     {"StateDamaged", Severity::kCritical,
-     "a server's [state is damaged](../damage.md#a-damaged-state), so it saves no snapshots"},
+     "a server's [state is damaged](damage.md#a-damaged-state), so it saves no snapshots"},
     {"StateDiffers", Severity::kCritical, "a server's state differs from that of the other servers"},
     {"OnlyWitnessIntact", Severity::kCritical,
      "this server has lost its store, and only the witness answers with an intact one"},
