@@ -24,7 +24,7 @@ TEST_CASE("who listens on a port is found by process and service") {
   REQUIRE(::listen(listening, 1) == 0);
   const auto owner = preflight::port_owner(port);
   CHECK(owner.pid == ::getpid());
-  CHECK(owner.program == "node_test");
+  CHECK(owner.program == "preflight_test");
   ::close(listening);
 }
 
