@@ -38,7 +38,7 @@ class FakeApi : public net::HttpClient {
 
 struct Visitor {
   Visitor() {
-    door = console::open_door(loop, *clock, api, 0, "secret", {"/shop.yaml"}).value();
+    door = console::open_door(loop, *clock, api, 0, "secret", {"shop", {"/shop.yaml"}}).value();
     const std::string address = door->address();
     net::ClientOptions options;
     options.base_url = address.substr(0, address.find("/console/"));
@@ -117,9 +117,10 @@ TEST_CASE("findings are the doctor's, of what may be read") {
   visitor.api.answers["/api/v1/pods"] = {403, "application/json", "{}"};
   CHECK(
       visitor.get("/console/findings", {kKey}).body ==
-      R"({"findings":[{"about":"node van","reason":"SchedulingDisabled",)"
+      R"({"site":"shop","findings":[{"about":"node van","reason":"SchedulingDisabled","severity":"warning",)"
       R"("what":"SchedulingDisabled: it is cordoned, so no new pods are scheduled on it",)"
-      R"("cure":"mk kubectl uncordon van --kubeconfig /shop.yaml","repairs":true,)"
+      R"("cure":"mk kubectl uncordon van --kubeconfig /shop.yaml    # if its maintenance has ended",)"
+      R"("command":"mk kubectl uncordon van --kubeconfig /shop.yaml","decision":true,)"
       R"("object":{"apiVersion":"v1","kind":"Node",)"
       R"("resource":"nodes","namespace":"","name":"van"}}],"unchecked":[)"
       R"-("custom resources (discovery failed)",)-"

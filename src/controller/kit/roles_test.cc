@@ -28,14 +28,21 @@ bool names(const api::Json& rule, std::string_view field, std::initializer_list<
   });
 }
 
-const api::JsonArray& rules_of(const std::string& identity) {
-  static const api::JsonArray none;
-  const auto* controller = api::member(*api::member(default_policy(), "controllers"), identity);
-  if (controller) return controller->get_array();
-  if (const auto* role = api::member(*api::find(default_policy(), "roles.kube-system"), "mk:" + identity))
-    return role->get_array();
-  const auto* component = api::member(*api::member(default_policy(), "clusterRoles"), "system:" + identity);
-  return component ? api::list(*component, "rules") : none;
+// Those of its cluster role, and of the roles of kube-system to which it is bound.
+api::JsonArray rules_of(const std::string& identity) {
+  api::JsonArray out;
+  if (const auto* controller = api::member(*api::member(default_policy(), "controllers"), identity))
+    out = controller->get_array();
+  else if (const auto* component =
+               api::member(*api::member(default_policy(), "clusterRoles"), "system:" + identity))
+    out = api::list(*component, "rules");
+  for (const auto& binding : api::object(default_policy(), "bindings.kube-system"))
+    if (names(binding.value(), "serviceAccounts", {"kube-system/" + identity})) {
+      const auto* role =
+          api::member(*api::find(default_policy(), "roles.kube-system"), api::str(binding.value(), "role"));
+      for (const api::Json& rule : role->get_array()) out.push_back(rule);
+    }
+  return out;
 }
 
 }  // namespace
@@ -44,7 +51,7 @@ bool may(const std::string& identity, const std::string& verb, const api::Gvr& r
          const std::string& subresource) {
   const auto wanted = subresource.empty() ? resource.resource : resource.resource + "/" + subresource;
   const auto any = subresource.empty() ? "*" : "*/" + subresource;
-  const auto& rules = rules_of(identity);
+  const api::JsonArray rules = rules_of(identity);
   return std::any_of(rules.begin(), rules.end(), [&](const api::Json& rule) {
     return names(rule, "apiGroups", {"*", resource.group}) && names(rule, "resources", {"*", any, wanted}) &&
            names(rule, "verbs", {"*", verb});
