@@ -133,7 +133,11 @@ class Cluster:
             assert wanted, findings
             return wanted[0]
 
-        return eventually(find, seconds, f"the finding {reason} of mk doctor")
+        found = eventually(find, seconds, f"the finding {reason} of mk doctor")
+        # The doctor examines its machine before the cluster. Of a problem that began in between, it has only the Node's report.
+        if found["cure"] == "mk doctor    # on that machine":
+            return eventually(find, seconds, f"the finding {reason} of mk doctor again")
+        return found
 
     def wait_diagnosis(self, pattern, seconds=40):
         """Waits until the text of `mk doctor` matches, which also examines the machine and needs no API."""
