@@ -2,6 +2,7 @@
 
 import importlib
 import json
+import os
 import random
 import time
 from collections.abc import Callable
@@ -21,6 +22,7 @@ def seconds_until_ready(cluster: Any, name: str, node: str, image: str, push: Ca
     body = clusters.pod(name)
     body["spec"]["nodeName"] = node
     body["spec"]["containers"][0].update(image=image, imagePullPolicy="Always")
+    os.sync()  # Otherwise the first flush of either side would write the archives that this script has made.
     began = time.monotonic()
     push()
     version = cluster.api.create(clusters.PODS, body)["metadata"]["resourceVersion"]

@@ -52,7 +52,7 @@ Result<void> Archive::unpack(const std::string& tarball, PullCounter& counter) {
       directory_ + (naming_ == Files::kUnnamed ? "/mk-" + random_token(16) + "-" : "/");
   TarReader tar;
   DiskReserve reserve;
-  MK_TRY(tar.open(tarball, &counter.received));
+  MK_TRY(tar.open_without_digest(tarball, &counter.received));
   for (int count = 0;; ++count) {
     MK_ASSIGN(const auto entry, tar.next());
     if (!entry) return ok();

@@ -244,8 +244,8 @@ void run_decompressor(UniqueFd channel, std::vector<UniqueFd> files) {
   ArchiveDecoder(files.at(0).get(), channel.get()).decompress();
 }
 
-void run_tar_parser(UniqueFd channel, std::vector<UniqueFd>) {
-  ArchiveDecoder(channel.get(), channel.get()).parse_tar();
+void run_tar_parser(UniqueFd channel, std::vector<UniqueFd> files) {
+  ArchiveDecoder(files.empty() ? channel.get() : files[0].get(), channel.get()).parse_tar();
 }
 
 }  // namespace

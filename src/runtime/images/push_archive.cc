@@ -2,15 +2,14 @@
 
 #include <fcntl.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #include <algorithm>
-#include <array>
 #include <map>
 #include <set>
 
 #include "images/archive.h"
 #include "images/packed.h"
+#include "images/tar_reader.h"
 #include "mk/api/json.h"
 #include "mk/base/sys.h"
 #include "names/runtime.h"
@@ -130,13 +129,8 @@ Result<ImagesByName> read_layout_images(const Archive& archive, const std::strin
 
 // The config has the digest of an uncompressed layer, which the server verifies.
 Result<ArchivedLayer> docker_layer(const std::string& path, const std::string& diff_id) {
-  constexpr std::string_view kTarMagic = "ustar";
-  constexpr off_t kTarMagicOffset = 257;
   const UniqueFd file(sys::open(path, O_RDONLY | O_CLOEXEC));
-  std::array<char, kTarMagic.size()> magic{};
-  if (file && ::pread(file.get(), magic.data(), magic.size(), kTarMagicOffset) > 0 &&
-      std::ranges::equal(magic, kTarMagic))
-    return ArchivedLayer{path, diff_id};
+  if (file && is_uncompressed_tar(file.get())) return ArchivedLayer{path, diff_id};
   return read_layer(path);
 }
 

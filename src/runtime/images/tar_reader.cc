@@ -3,7 +3,11 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <unistd.h>
+
+#include <algorithm>
+#include <array>
 
 #include "mk/base/sys.h"
 #include "mk/host/fs.h"
@@ -19,22 +23,46 @@ constexpr int kDecoderSilenceMs = 10 * 60 * 1000;
 
 }  // namespace
 
+bool is_uncompressed_tar(int file) {
+  constexpr std::string_view kMagic = "ustar";
+  constexpr off_t kMagicOffset = 257;
+  std::array<char, kMagic.size()> magic{};
+  return ::pread(file, magic.data(), magic.size(), kMagicOffset) > 0 && std::ranges::equal(magic, kMagic);
+}
+
 Error TarReader::failure(std::string_view why) const {
   return Error(Reason::kInvalid, "read " + path_ + ": " + std::string(why));
 }
 
-Result<void> TarReader::open(const std::string& path, std::atomic<std::int64_t>* bytes_read) {
+Result<void> TarReader::open_file(const std::string& path, std::atomic<std::int64_t>* bytes_read) {
   bytes_read_ = bytes_read;
   // Standard input may be a socket, which cannot be opened by its path.
   file_ =
       UniqueFd(path == "/dev/stdin" ? ::fcntl(0, F_DUPFD_CLOEXEC, 0) : sys::open(path, O_RDONLY | O_CLOEXEC));
   if (!file_) return Error(Reason::kInvalid, sys_error("open", path).message());
+  return ok();
+}
+
+Result<void> TarReader::open(const std::string& path, std::atomic<std::int64_t>* bytes_read) {
+  MK_TRY(open_file(path, bytes_read));
   return start(file_.get(), path);
+}
+
+Result<void> TarReader::open_without_digest(const std::string& path, std::atomic<std::int64_t>* bytes_read) {
+  hash_.reset();
+  MK_TRY(open_file(path, bytes_read));
+  struct stat info {};
+  if (::fstat(file_.get(), &info) != 0 || !S_ISREG(info.st_mode) || !is_uncompressed_tar(file_.get()))
+    return start(file_.get(), path);
+  path_ = path;
+  is_decompressed_ = true;
+  tar_bytes_ = static_cast<std::uint64_t>(info.st_size);
+  MK_ASSIGN(parser_.process, rt::SandboxedProcess::start(parser_.program, {file_.get()}));
+  return ok();
 }
 
 Result<void> TarReader::start(int input, const std::string& name) {
   path_ = name;
-  scratch_.resize(2 * kTarPieceMax);
   MK_ASSIGN(decompressor_.process, rt::SandboxedProcess::start(decompressor_.program, {input}));
   MK_ASSIGN(parser_.process, rt::SandboxedProcess::start(parser_.program, {}));
   return ok();
@@ -75,7 +103,7 @@ Result<void> TarReader::take_tar_bytes() {
     }
     if (frame->kind != kTarBytesFrame || frame->payload.empty())
       return failure("the decompressor sent an unexpected message");
-    hash_.update(frame->payload);
+    if (hash_) hash_->update(frame->payload);
     tar_bytes_ += frame->payload.size();
     if (tar_bytes_ > explained_bytes_ + kTarOverheadMax)
       return failure("the archive has more than 4 GiB that belong to no file");
@@ -108,7 +136,7 @@ Result<void> TarReader::exchange(bool with_parser) {
   if (ready < 0) return errno == EINTR ? ok() : sys_error("read", path_);
   if (ready == 0) return Error(Reason::kTimeout, "read " + path_ + ": no progress for ten minutes");
   if (ends[0].revents != 0) MK_TRY(receive(decompressor_));
-  if (ends[0].revents != 0 && bytes_read_ != nullptr) {
+  if (bytes_read_ != nullptr) {
     const std::int64_t offset = std::max<std::int64_t>(::lseek(file_.get(), 0, SEEK_CUR), file_offset_);
     *bytes_read_ += offset - std::exchange(file_offset_, offset);
   }
@@ -177,10 +205,11 @@ Result<void> TarReader::copy_to(int fd, DiskReserve& reserve, const PieceFilter&
 }
 
 Result<std::string> TarReader::finish() {
+  if (!hash_) return Error(Reason::kInternalError, path_ + " was opened without a digest");
   parser_reads_ = false;
   unsent_ = {};
   while (!is_decompressed_) MK_TRY(exchange(false));
-  return digest_of(hash_);
+  return digest_of(*hash_);
 }
 
 }  // namespace mk::runtime

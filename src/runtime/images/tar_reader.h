@@ -29,6 +29,9 @@ class TarReader {
 
   // `bytes_read` grows by the bytes of the file that have been read.
   Result<void> open(const std::string& path, std::atomic<std::int64_t>* bytes_read = nullptr);
+  // Instead of open(), for a caller that does not call finish(). The parser reads an uncompressed file
+  // itself.
+  Result<void> open_without_digest(const std::string& path, std::atomic<std::int64_t>* bytes_read = nullptr);
   // Instead of open(): reads the descriptor `input`, which messages call `name`.
   Result<void> start(int input, const std::string& name);
   // The next entry; nullopt at the end.
@@ -49,6 +52,7 @@ class TarReader {
     bool has_status = false;
   };
 
+  Result<void> open_file(const std::string& path, std::atomic<std::int64_t>* bytes_read);
   Result<std::optional<rt::Frame>> buffered_frame(Decoder& from);
   Result<void> receive(Decoder& from);
   Result<void> take_tar_bytes();
@@ -58,11 +62,11 @@ class TarReader {
   Error failure(std::string_view why) const;
 
   Decoder decompressor_, parser_;
-  UniqueFd file_;  // shares its offset with the decompressor
+  UniqueFd file_;  // shares its offset with the decoder that reads it
   std::int64_t file_offset_ = 0;
   std::atomic<std::int64_t>* bytes_read_ = nullptr;
-  std::string path_, scratch_;
-  pki::Sha256 hash_;
+  std::string path_, scratch_ = std::string(2 * kTarPieceMax, '\0');
+  std::optional<pki::Sha256> hash_{std::in_place};
   std::string_view unsent_;  // hashed, in the decompressor's frames, and not yet with the parser
   bool is_decompressed_ = false, parser_reads_ = true;
   std::optional<rt::Frame> held_;  // from the parser; it ended the last entry's content
@@ -70,5 +74,8 @@ class TarReader {
   std::uint64_t tar_bytes_ = 0;        // hashed so far
   std::uint64_t explained_bytes_ = 0;  // the least that a tar with the parser's output so far has
 };
+
+// Whether the file begins with the header of a tar. False for a pipe.
+bool is_uncompressed_tar(int file);
 
 }  // namespace mk::runtime

@@ -47,11 +47,11 @@ void play_script(UniqueFd channel, std::vector<UniqueFd> files) {
 const rt::SandboxedProgram kScripted{{"scripted", 0, rt::NetworkAccess::kNone}, play_script};
 
 // "name=content;" for each entry and then the digest, or the error.
-std::string read_all(TarReader& reader, const std::string& path) {
+std::string read_all(TarReader& reader, const std::string& path, bool with_digest = true) {
   const auto read = [&]() -> Result<std::string> {
     std::string out;
     DiskReserve reserve;
-    MK_TRY(reader.open(path));
+    MK_TRY(with_digest ? reader.open(path) : reader.open_without_digest(path));
     for (;;) {
       MK_ASSIGN(const auto header, reader.next());
       if (!header) break;
@@ -59,6 +59,7 @@ std::string read_all(TarReader& reader, const std::string& path) {
       MK_TRY(reader.copy_to(copy.get(), reserve));
       out += header->path + "=" + read_file(path + ".out").value() + ";";
     }
+    if (!with_digest) return out;
     MK_ASSIGN(const std::string digest, reader.finish());
     return out + digest;
   };
@@ -86,7 +87,23 @@ TEST_CASE("tar reader: files of any size arrive whole, and the digest covers tra
     REQUIRE(write_file(path, tar).ok());
     TarReader reader;
     REQUIRE((read_all(reader, path) == expected + sha256_digest(tar)));
+    TarReader direct;
+    REQUIRE((read_all(direct, path, false) == expected));
   }
+}
+
+TEST_CASE("tar reader: without a digest, an uncompressed file needs no decompressor") {
+  const TempDir dir;
+  const std::string path = dir.path() + "/tar";
+  write_tar(path, {{"file", AE_IFREG, std::string(2000, 'x')}});
+  g_script = entry("a", 1 << 20) + content(0, std::string(20000, 'x'));
+  TarReader whole(kScripted, kTarParser), forged(kDecompressor, kScripted), cut;
+  CHECK(read_all(whole, path, false) == "file=" + std::string(2000, 'x') + ";");
+  CHECK_FALSE(whole.finish().ok());
+  CHECK(read_all(forged, path, false).ends_with("the archive holds"));
+  const std::string tar = read_file(path).value();
+  REQUIRE(write_file(path, tar.substr(0, tar.rfind('x') - 100)).ok());
+  CHECK(read_all(cut, path, false).ends_with("the archive ends within a file"));
 }
 
 TEST_CASE("tar reader: a compromised parser is not believed") {
