@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "mk/api/node_ready.h"
 #include "mk/api/pods.h"
 #include "mk/base/finding_reasons.h"
 #include "mk/client/connection.h"
@@ -56,8 +57,7 @@ DiskWatch::Nodes nodes_of(const doctor::Cluster& cluster) {
   DiskWatch::Nodes out;
   for (const api::Object& node : cluster.all("nodes")) {
     out.all.emplace(node.name());
-    if (api::is_true(api::corev1::Node(node).status().conditions(), api::corev1::NodeConditionType::kReady))
-      out.ready.emplace(node.name());
+    if (api::is_ready_node(node)) out.ready.emplace(node.name());
   }
   return out;
 }

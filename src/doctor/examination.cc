@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "mk/api/node_ready.h"
 #include "mk/api/pods.h"
 #include "mk/base/strings.h"
 #include "mk/doctor/examine.h"
@@ -151,8 +152,7 @@ rt::Task<> Examination::read_nodes() {
   std::vector<rt::Task<>> reads;
   std::map<std::string, Names> nodes_by_error;
   for (const api::Object& node : cluster_->all("nodes")) {
-    if (!api::is_true(api::corev1::Node(node).status().conditions(), api::corev1::NodeConditionType::kReady))
-      continue;
+    if (!api::is_ready_node(node)) continue;
     if (reads.size() < kNodesMax)
       reads.push_back(read_node(std::string(node.name()), nodes_by_error));
     else

@@ -4,6 +4,7 @@
 
 #include "advice.h"
 #include "mk/api/mirror.h"
+#include "mk/api/node_ready.h"
 #include "mk/api/pod_placement.h"
 #include "rules.h"
 
@@ -31,9 +32,7 @@ class MirrorUser {
     std::string out;
     for (const std::string& name : record_.usable_nodes()) {
       const Object& node = cluster_.find("nodes", "", name);
-      if (name == own_node_ ||
-          !api::is_true(corev1::Node(node).status().conditions(), corev1::NodeConditionType::kReady))
-        return "";
+      if (name == own_node_ || !api::is_ready_node(node)) return "";
       std::string why = obstacle(node);
       if (why.empty() && !own_node_.empty() && age_of(cluster_, pod_) > kMoment)
         why = fmt::format("its nodeName is {}, so it must be created again without one", own_node_);

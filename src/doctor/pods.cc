@@ -1,6 +1,7 @@
 #include <fmt/format.h>
 
 #include "mk/api/any_object.h"
+#include "mk/api/node_ready.h"
 #include "mk/api/views/appsv1.h"
 #include "mk/base/strings.h"
 #include "pod_causes.h"
@@ -84,8 +85,7 @@ std::optional<Symptom> symptom_of_failed(const PodCase& pod) {
 std::optional<Symptom> symptom_of(const PodCase& examined) {
   const corev1::Pod pod = examined.pod();
   const Object& node = examined.cluster.find("nodes", "", pod.spec().node_name());
-  if (node && !api::has_ended(pod) &&
-      !api::is_true(corev1::Node(node).status().conditions(), corev1::NodeConditionType::kReady))
+  if (node && !api::has_ended(pod) && !api::is_ready_node(node))
     return Symptom{Symptom::kNodeNotReady, "NodeNotReady"};
   if (examined.object.deleting()) return Symptom{Symptom::kTerminating, ""};
   if (pod.status().phase() == corev1::PodPhase::kFailed) return symptom_of_failed(examined);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <tuple>
 
+#include "mk/api/node_ready.h"
 #include "mk/api/pods.h"
 #include "mk/api/resource.h"
 #include "mk/base/hash.h"
@@ -20,10 +21,10 @@ int turn_of(const std::string& node, const IpAddress& address, const std::vector
   std::vector<std::tuple<bool, bool, std::uint64_t, std::string>> order;
   order.reserve(nodes.size());
   const std::uint64_t seed = hash64(address.bytes(), 0);
-  for (const api::corev1::Node each : nodes) {
-    const auto name = each.metadata().name();
-    order.emplace_back(!api::is_true(each.status().conditions(), api::corev1::NodeConditionType::kReady),
-                       each.spec().unschedulable(), hash64(name, seed), name);
+  for (const api::Object& each : nodes) {
+    const auto name = each.name();
+    order.emplace_back(!api::is_ready_node(each), api::corev1::Node(each).spec().unschedulable(),
+                       hash64(name, seed), name);
   }
   std::sort(order.begin(), order.end());
   const auto found =

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "mk/api/editors/storagev1.h"
+#include "mk/api/node_ready.h"
 #include "mk/api/pods.h"
 #include "mk/api/volume_matching.h"
 #include "mk/volumes/local_path.h"
@@ -105,8 +106,7 @@ std::optional<std::string> choose_node(const std::vector<Object>& nodes, const N
   std::optional<std::string> out;
   const auto order = [other](std::string_view name) { return std::pair(name < other, name); };
   for (const Object& node : nodes)
-    if (suits(node, api::StateTaints::kCount) &&
-        api::is_true(corev1::Node(node).status().conditions(), corev1::NodeConditionType::kReady) &&
+    if (suits(node, api::StateTaints::kCount) && api::is_ready_node(node) &&
         !corev1::Node(node).spec().unschedulable() && (!out || order(node.name()) < order(*out)))
       out = node.name();
   return out;

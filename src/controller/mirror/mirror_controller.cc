@@ -77,8 +77,7 @@ Controller::Keys MirrorController::keys_of_pod(const Object& pod) const {
 }
 
 bool MirrorController::is_ready(std::string_view node) const {
-  const Object found = nodes_.get(api::Key("", std::string(node)));
-  return found && api::is_ready_node(found);
+  return api::is_ready_node(nodes_.get(api::Key("", std::string(node))));
 }
 
 rt::Task<Result<void>> MirrorController::reconcile(api::Key key) {

@@ -10,6 +10,7 @@
 #include "mk/api/editors/coordinationv1.h"
 #include "mk/api/editors/corev1.h"
 #include "mk/api/node_annotations.h"
+#include "mk/api/node_ready.h"
 #include "mk/api/nodes.h"
 #include "mk/api/resource.h"
 #include "mk/base/log.h"
@@ -227,8 +228,7 @@ std::string NodeAgent::not_ready() const {
 // A node that was ready before mk was restarted is not said to be unready until that is known: its pods would
 // lose their Services for a moment.
 void NodeAgent::trust_last_status() {
-  if (api::is_true(corev1::Node(node_).status().conditions(), corev1::NodeConditionType::kReady))
-    undecided_until_ = context_.clock.mono() + kUndecidedMax;
+  if (api::is_ready_node(node_)) undecided_until_ = context_.clock.mono() + kUndecidedMax;
 }
 
 rt::Task<> NodeAgent::run_status() {

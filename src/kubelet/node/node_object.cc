@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "mk/api/node_annotations.h"
+#include "mk/api/node_ready.h"
 #include "mk/api/nodes.h"
 #include "mk/api/quantity.h"
 #include "mk/api/validation.h"
@@ -338,8 +339,8 @@ std::string_view relay_among(const std::vector<api::Object>& nodes) {
     if (node.annotation(kExternalIpAnnotation) != "true" || node.annotation(kPublicKeyAnnotation).empty() ||
         !view.metadata().labels().contains("node-role.kubernetes.io/control-plane"))
       continue;
-    const std::tuple rank(!api::is_true(view.status().conditions(), corev1::NodeConditionType::kReady),
-                          api::node_addresses(node, "ExternalIP").empty(), std::string_view(node.name()));
+    const std::tuple rank(!api::is_ready_node(node), api::node_addresses(node, "ExternalIP").empty(),
+                          std::string_view(node.name()));
     if (!best || rank < *best) best = rank;
   }
   return best ? std::get<2>(*best) : "";
