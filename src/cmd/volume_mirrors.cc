@@ -179,13 +179,11 @@ Result<void> recover_volume(const KubeconfigChoice& kubeconfig, const api::Key& 
   const api::mirror::Copy* const waiting = record.copy_with_later_peer();
   if (waiting != nullptr && waiting->details.later_peer.node == node) {
     if (!waiting->is_current() && !is_accepted)
-      return Error(
-          Reason::kConflict,
-          fmt::format(
-              "only node {} knows of that replica, and the record has its own as outdated. The current "
-              "replica "
-              "would leave the volume; add --accept-data-loss if it was replaced after the restored snapshot",
-              waiting->node));
+      return Error(Reason::kConflict,
+                   fmt::format("only node {} knows of that replica, and the record has its own as outdated. "
+                               "The current replica would leave the volume; add --accept-data-loss if it was "
+                               "replaced after the restored snapshot",
+                               waiting->node));
     const api::Object changed = api::mirror::with_record(volume.object, api::mirror::with_later_peer(record));
     MK_TRY(volume.request("PUT", api::to_json(changed.json())));
     fmt::print("claim {} has its replicas on nodes {} and {} again, and goes on with the newer one\n",
@@ -205,8 +203,7 @@ Result<void> recover_volume(const KubeconfigChoice& kubeconfig, const api::Key& 
   else if (kept.is_current())
     fmt::print(
         "The replica on node {} is recorded as current. It lacks writes only if its disk failed just before "
-        "the "
-        "outage, or if the cluster's state was restored.\n",
+        "the outage, or if the cluster's state was restored.\n",
         node);
   else
     fmt::print("The replica on node {} lacks all writes since {}.\n", node, terminal_text(kept.since));

@@ -166,8 +166,7 @@ class MirrorExamination {
     } else if (has_backup_) {
       out.what += fmt::format(
           ". If both replicas are lost, delete the Nodes of machines that are gone, and run `mk backup "
-          "restore "
-          "--node {}`",
+          "restore --node {}`",
           lost.node);
     }
     return out;

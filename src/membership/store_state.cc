@@ -15,8 +15,7 @@ namespace {
 Finding store_not_received(int peer_port) {
   return {"", "StoreNotReceived",
           fmt::format("this machine is joining, but no leader has sent it the store. The servers must reach "
-                      "its TCP port {}, "
-                      "so check its firewall",
+                      "its TCP port {}, so check its firewall",
                       peer_port),
           Advice::next_step(AdviceStep::on_cluster("mk members"), "shows the address that they use")
               .on("a server")};

@@ -78,13 +78,10 @@ rt::Task<> ComparisonWorker::run_step(std::shared_ptr<ComparisonWorker> /*alive*
     problems_.report(
         kBlocksReplaced,
         {"", "MirrorRepaired",
-         fmt::format(
-             "its replica of the mirrored volume {} differed from the other one, so one of the disks has "
-             "lost "
-             "or "
-             "changed data. The blocks that were replaced are in {}; delete that directory when you have "
-             "checked the application's data",
-             name_.volume, comparer_.retired().back()),
+         fmt::format("its replica of the mirrored volume {} differed from the other one, so one of the disks "
+                     "has lost or changed data. The blocks that were replaced are in {}; delete that "
+                     "directory when you have checked the application's data",
+                     name_.volume, comparer_.retired().back()),
          Advice::next_step(AdviceStep::on_machine("dmesg --level=err,warn")).on("both machines")});
 }
 

@@ -20,7 +20,7 @@ TEST_CASE("who listens on a port is found by process and service") {
   REQUIRE(::bind(listening, generic, size) == 0);
   REQUIRE(::getsockname(listening, generic, &size) == 0);
   const int port = ntohs(address.sin_port);
-  CHECK(preflight::port_owner(port).pid == 0);  // bound, but nobody listens
+  CHECK(preflight::port_owner(port).pid == 0);  // the port is bound, but has no listener
   REQUIRE(::listen(listening, 1) == 0);
   const auto owner = preflight::port_owner(port);
   CHECK(owner.pid == ::getpid());

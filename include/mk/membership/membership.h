@@ -67,8 +67,8 @@ std::unique_ptr<Membership> make_membership(instance::Process& process, instance
                                             const instance::Options& options,
                                             const instance::ServerFiles& files, std::string host);
 
-// Asks options.join for what the cluster's servers share, and keeps it (take_secrets). With a data directory
-// that has it already, asks nobody. Waits for a server that is not there yet.
+// Asks options.join for what the cluster's servers share, and keeps it (take_secrets). It sends no request
+// if the data directory has the secrets already, and it waits for a server that is not reachable yet.
 rt::Task<Result<void>> fetch_secrets(instance::Process& process, instance::Options& options);
 
 // For a store that has failed: exits without stopping anything. The next start reads the log, and repairs
