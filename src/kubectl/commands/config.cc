@@ -59,17 +59,21 @@ class ConfigFiles {
  public:
   static Result<ConfigFiles> open(const Globals& globals) {
     MK_ASSIGN(auto files, read_kubeconfigs(globals));
-    if (files.empty()) files.push_back({kubeconfig_paths(globals)[0], merged_kubeconfig({}, false)});
+    if (files.empty()) files.push_back({kubeconfig_paths(globals).back(), merged_kubeconfig({}, false)});
     return ConfigFiles(std::move(files));
   }
 
   const std::string& path() const { return files_[0].path; }
   Json merged() const { return merged_kubeconfig(files_, false); }
   std::string current() const { return std::string(api::str(merged(), "current-context")); }
+  // A name goes to the first file. An empty name clears the first file that has a current context.
   void set_current(const std::string& name) {
-    for (auto& file : files_)
-      if (!api::str(file.content, "current-context").empty()) api::set(file.content, "current-context", "");
-    api::set(files_[0].content, "current-context", api::text(name));
+    if (name == current()) return;
+    for (auto& file : files_) {
+      if (name.empty() && api::str(file.content, "current-context").empty()) continue;
+      api::set(file.content, "current-context", api::text(name));
+      return;
+    }
   }
 
   Json* find(std::string_view list, std::string_view name) {

@@ -3,10 +3,13 @@
 import http.client
 import json
 import os
+import pathlib
 import subprocess
+import tempfile
 from unittest import mock
 
 import test_kubectl_commands as real
+import yaml
 from kubectl_cases.bench import said
 from lab import fixture, programs
 from lab.wait import eventually
@@ -230,6 +233,28 @@ class SideBySide(real.Kubectl):
                     theirs, ours = [said(json.loads(each.stdout)) for each in done]
                 self.assertEqual(ours, theirs)
         self.assertEqual(os.stat(files[1]).st_mode & 0o777, 0o600)
+
+    def test_the_same_file_of_a_list_gets_the_current_context(self):
+        def current_contexts(program, before, step):
+            """None stands for a file that does not exist."""
+            folder = pathlib.Path(tempfile.mkdtemp(dir=self.folder))
+            paths = [folder / "first", folder / "second"]
+            contexts = [{"name": name, "context": {"cluster": "c", "user": "u"}} for name in "abc"]
+            for path, name in zip(paths, before):
+                if name is not None:
+                    path.write_text(json.dumps({"current-context": name, "contexts": contexts}), encoding="ascii")
+            self.cluster.run_tool(["env", "KUBECONFIG={}:{}".format(*paths), *program], "config", *step.split())
+            return [yaml.safe_load(path.read_bytes())["current-context"] if path.exists() else None for path in paths]
+
+        for before, step, after in ((["a", "b"], "use-context c", ["c", "b"]), (["", "b"], "use-context c", ["c", "b"]),
+                                    (["", "b"], "use-context b", ["", "b"]), ([None, "b"], "use-context c", [None, "c"]),
+                                    (["a", "b"], "rename-context a d", ["d", "b"]),
+                                    (["a", "b"], "unset current-context", ["", "b"]),
+                                    (["", "b"], "unset current-context", ["", ""]),
+                                    ([None, None], "set current-context a", [None, "a"])):
+            for program in self.programs():
+                with self.subTest(program=program, before=before, step=step):
+                    self.assertEqual(current_contexts(program, before, step), after)
 
     def test_events_are_shown_alike(self):
         for name in ("a", "b"):
