@@ -37,8 +37,9 @@ class Decision {
     for (const auto rule :
          {&Decision::step_down, &Decision::distrust_record, &Decision::renew_key, &Decision::repair,
           &Decision::go_on_alone, &Decision::set_up, &Decision::withdraw, &Decision::continue_after_stop,
-          &Decision::verify, &Decision::use, &Decision::take_over, &Decision::claim, &Decision::remember,
-          &Decision::publish, &Decision::stop_joining, &Decision::connect})
+          &Decision::verify, &Decision::use, &Decision::take_over, &Decision::remove_stuck_device,
+          &Decision::claim, &Decision::remember, &Decision::publish, &Decision::stop_joining,
+          &Decision::connect})
       if (Choice chosen = (this->*rule)()) return *std::move(chosen);
     return {};
   }
@@ -267,6 +268,14 @@ class Decision {
       return std::nullopt;
     if (device_.connection == Connection::kConnecting) return Step{Action::kDisconnect};
     return exclude_peer(Action::kNone);
+  }
+
+  // The copy loses its verification with the device, so take_over() has its turn first.
+  Choice remove_stuck_device() const {
+    if (device_.is_closing && seen_.connecting_for >= kTakeOverAfter) return Step{Action::kDisconnect};
+    if (!device_.is_stuck) return std::nullopt;
+    const bool may_take_over = record_.are_both_current() && seen_.unmirrored_for < kTakeOverAfter;
+    return may_take_over ? Step() : Step{Action::kAbort};
   }
 
   Choice claim() const {

@@ -30,12 +30,24 @@ struct Device {
   // The last three are of a connected peer.
   bool is_peer_primary = false;
   DiskState peer_disk = DiskState::kNone;
-  int percent = -1;  // of a resynchronization from it
+  int percent = -1;         // of a resynchronization from it
+  bool is_closing = false;  // The connection of a secondary has failed, and DRBD has not cleaned up yet.
+  bool is_stuck = false;    // see "A stuck secondary" in README.md
 
   bool is_connected() const { return connection == Connection::kConnected; }
   // Every write reaches both disks.
   bool is_mirrored() const {
     return is_connected() && disk == DiskState::kUpToDate && peer_disk == DiskState::kUpToDate;
+  }
+  bool may_be_deadlocked() const {
+    return is_closing || (!is_primary && is_peer_primary && peer_disk == DiskState::kNone);
+  }
+  // Such a device can reach no peer that has a disk, so the rules take it for disconnected.
+  void note_revoked_secret() {
+    is_stuck = may_be_deadlocked();
+    if (!is_stuck) return;
+    connection = Connection::kStandAlone;
+    is_peer_primary = false;
   }
 };
 

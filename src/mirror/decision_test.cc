@@ -169,6 +169,29 @@ TEST_CASE("the secondary takes over from a primary that has lost its disk and it
   CHECK(site.record().primary == "b");
 }
 
+TEST_CASE("a secondary that DRBD has deadlocked takes over from a primary that has lost its disk") {
+  Site site = healthy_site(GENERATE(range(1U, 9U)));
+  site.closing = Site::Closing::kNever;
+  site.lose_only_disk(0);
+  site.run(2);
+  site.cut_power(0);
+  CHECK(serves_within(site, 70));
+  CHECK(site.record().primary == "b");
+}
+
+TEST_CASE("faults lose no row while secondaries close their connections slowly or never") {
+  const Site::Closing closing = GENERATE(Site::Closing::kSlowly, Site::Closing::kNever);
+  for (std::uint64_t seed = 1; seed <= seed_count(50); ++seed) {
+    Site site(seed, decide);
+    site.closing = closing;
+    try {
+      play(site, seed);
+    } catch (const model::Violation& found) {
+      FAIL("seed " << seed << ": " << found.what() << "\n" << site.log());
+    }
+  }
+}
+
 TEST_CASE("the secondary takes over on request from a primary whose kernel still replicates") {
   Site site = healthy_site(GENERATE(range(1U, 9U)));
   site.stop_mk(0);

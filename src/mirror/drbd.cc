@@ -7,6 +7,7 @@
 #include <sys/utsname.h>
 
 #include <mutex>
+#include <thread>
 
 #include "mk/api/mirror.h"
 #include "mk/base/files.h"
@@ -22,6 +23,7 @@ namespace {
 using api::mirror::kMountRoot;
 
 constexpr std::size_t kHelperPathMax = 79;
+constexpr std::chrono::milliseconds kClosesWithin(5000), kClosingPoll(100);
 
 // The kernel has one helper for all resources. Exit status 4 of fence-peer says that the peer is outdated,
 // and 1 leaves the I/O frozen.
@@ -138,9 +140,17 @@ Result<void> Resource::run_on_link(const char* command, std::string flag) const 
       {"drbdsetup", command, endpoint(now->link->own), endpoint(now->link->peer), std::move(flag)});
 }
 
-// Without --force, DRBD would let a primary go on without a record.
+// The command would wait for a deadlocked secondary, and hold the lock that its detachment needs. Without
+// --force, DRBD would let a primary go on without a record.
 Result<void> Resource::disconnect() const {
-  return run_on_link("disconnect", "--force");
+  const auto revoke_at = std::chrono::steady_clock::now() + kClosesWithin;
+  for (;; std::this_thread::sleep_for(kClosingPoll)) {
+    MK_ASSIGN(const auto now, status());
+    if (now && now->device.is_stuck) return ok();
+    if (!now || !now->link || !now->device.may_be_deadlocked()) return run_on_link("disconnect", "--force");
+    if (!now->device.is_closing || std::chrono::steady_clock::now() >= revoke_at)
+      MK_TRY(revoke_secret(*now->link));
+  }
 }
 
 // A connection that v1.37.3+mk.3 has made lacks the algorithm. DRBD passes it on to the peer.
@@ -198,8 +208,15 @@ Result<void> Resource::down(bool was_primary) const {
   MK_TRY(clear_verified());
   MK_TRY(disconnect());
   MK_ASSIGN(const auto now, status());
+  const bool is_stuck = now && now->device.is_stuck;
+  if (is_stuck) {
+    Log("mirror").warn("DRBD may have deadlocked, so a replica of a mirrored volume is detached by force",
+                       "volume", name_.volume);
+    MK_TRY(run("detach", {"--force"}));
+    MK_TRY(run_on_link("disconnect", "--force"));
+  }
   MK_TRY(run_tool({"drbdsetup", "down", name_.resource()}));
-  if (now && now->device.disk != DiskState::kNone)
+  if (now && now->device.disk != DiskState::kNone && !is_stuck)
     files().note_clean_stop(was_primary && now->device.disk == DiskState::kUpToDate);
   return ok();
 }

@@ -22,6 +22,7 @@ class Resource {
   Result<std::optional<DeviceStatus>> status() const;
 
   Result<void> attach() const;
+  // Afterwards, the device is kStandAlone. A secondary may be so only as Device::is_stuck.
   Result<void> disconnect() const;
   Result<void> promote() const;
   // Only for the copy that the record names as the only current one.

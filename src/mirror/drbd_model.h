@@ -13,6 +13,7 @@
 namespace mk::mirror::model {
 
 using Rows = std::bitset<1024>;
+inline constexpr char kRevoked[] = "revoked";  // in place of the key of a peer
 
 // What survives a power cut, except the rows that are only in the disk's cache.
 struct Files {
@@ -30,7 +31,8 @@ struct Kernel {
   int session = 0;
   std::string own_key = {}, peer_key = {};  // from which the secret follows
   bool owes_uuid = false, is_source = false;
-  Rows pending = {};  // not completed yet
+  Rows pending = {};           // not completed yet
+  bool is_deadlocked = false;  // It stays Device::is_closing until it loses its disk.
 };
 
 class End {
@@ -44,6 +46,7 @@ class End {
   Device status() const {
     Device out = kernel.value().device;
     if (!out.is_connected()) out.peer_disk = DiskState::kNone;
+    if (kernel.value().peer_key == kRevoked) out.note_revoked_secret();
     return out;
   }
 
@@ -101,7 +104,10 @@ class End {
     return now.is_frozen ? Rows() : complete_alone();
   }
 
+  void finish_closing() { kernel.value().is_deadlocked = device().is_closing = false; }
+
   void lose_disk() {
+    finish_closing();
     device().disk = DiskState::kNone;
     kernel.value().is_source = false;
     device().percent = -1;

@@ -6,13 +6,14 @@
 
 #include <map>
 
+#include "mk/base/ids.h"
 #include "mk/netlink/netlink.h"
 
 namespace mk::mirror {
 namespace {
 
 // These numbers are those of the kernel's drbd.h and drbd_genl.h, which it does not install.
-enum Command : std::uint8_t { kGetStatus = 2, kConnect = 10 };
+enum Command : std::uint8_t { kGetStatus = 2, kConnect = 10, kChangeNetOptions = 29 };
 enum Group { kReply = 1, kContext = 2, kDiskConf = 3, kNetConf = 5, kStateInfo = 8 };
 enum ReplyField { kInfoText = 1 };
 enum ContextField { kResourceName = 2, kOwnAddress = 3, kPeerAddress = 4 };
@@ -38,6 +39,7 @@ enum StateField {
 constexpr int kStateChanged = 1, kNoError = 101, kMinorInvalid = 127;
 constexpr int kTypeMask = 0x3fff;
 constexpr std::int64_t kSectorBytes = 512, kBitBytes = 4096;
+constexpr char kRevokedPrefix[] = "revoked-";  // The secret of two copies has only hexadecimal digits.
 
 struct Header {
   genlmsghdr generic;
@@ -100,6 +102,15 @@ void add_socket_address(netlink::NetlinkMessage& message, int field, const IpAdd
   address.is_v4() ? message.number(field, v4) : message.number(field, v6);
 }
 
+// DRBD finds an existing connection by its addresses, and then refuses the name of a resource.
+void add_link(netlink::NetlinkMessage& message, const Link& link, const std::string& resource = {}) {
+  const auto context = message.begin(kContext | NLA_F_NESTED);
+  if (!resource.empty()) message.text(kResourceName, resource);
+  add_socket_address(message, kOwnAddress, link.own, link.port);
+  add_socket_address(message, kPeerAddress, link.peer, link.port);
+  message.end(context);
+}
+
 IpAddress address_in(const Answer& answer, int field) {
   const std::string bytes = answer.bytes(kContext, field) + std::string(sizeof(sockaddr_in6), '\0');
   const bool is_v4 = answer.value<sockaddr_in>(kContext, field).sin_family == AF_INET;
@@ -130,6 +141,8 @@ Device device_of_state(std::uint32_t word) {
   out.disk = disk_of_state(word >> 9 & 15);
   if (connection != 0)
     out.connection = connection < kConnected ? Connection::kConnecting : Connection::kConnected;
+  constexpr std::uint32_t kTimedOut = 3, kTearDown = 7;  // The states between them are failures too.
+  out.is_closing = !out.is_primary && connection >= kTimedOut && connection <= kTearDown;
   if (!out.is_connected()) return out;
   out.is_peer_primary = (word >> 2 & 3) == kPrimary;
   out.peer_disk = disk_of_state(word >> 13 & 15);
@@ -164,6 +177,7 @@ Result<std::optional<DeviceStatus>> read_device_status(int minor) {
     out.link = Link{address_in(answer, kOwnAddress), address_in(answer, kPeerAddress),
                     ntohs(answer.value<sockaddr_in>(kContext, kOwnAddress).sin_port),
                     answer.text(kNetConf, kSecret)};
+  if (out.link && out.link->secret.starts_with(kRevokedPrefix)) out.device.note_revoked_secret();
   return std::optional(std::move(out));
 }
 
@@ -171,11 +185,7 @@ Result<std::optional<DeviceStatus>> read_device_status(int minor) {
 Result<void> connect_resource(const std::string& resource, const Link& link, bool can_compare) {
   MK_ASSIGN(const Answer answer, ask_drbd(kConnect, -1, [&](netlink::NetlinkMessage& message) {
               constexpr std::uint32_t kProtocolC = 3, kSeconds = 4, kTimeoutTenths = 30, kPingTenths = 20;
-              const auto context = message.begin(kContext | NLA_F_NESTED);
-              message.text(kResourceName, resource);
-              add_socket_address(message, kOwnAddress, link.own, link.port);
-              add_socket_address(message, kPeerAddress, link.peer, link.port);
-              message.end(context);
+              add_link(message, link, resource);
               const auto net = message.begin(kNetConf | NLA_F_NESTED);
               message.text(kSecret, link.secret).text(kHmac, "sha256").number(kProtocol, kProtocolC);
               message.number(kConnectInterval, kSeconds).number(kTimeout, kTimeoutTenths);
@@ -184,6 +194,16 @@ Result<void> connect_resource(const std::string& resource, const Link& link, boo
               message.end(net);
             }));
   return answer.code == kStateChanged ? ok() : answer.error("connect to " + link.peer.str());
+}
+
+Result<void> revoke_secret(const Link& link) {
+  MK_ASSIGN(const Answer answer, ask_drbd(kChangeNetOptions, -1, [&](netlink::NetlinkMessage& message) {
+              add_link(message, link);
+              const auto net = message.begin(kNetConf | NLA_F_NESTED);
+              message.text(kSecret, kRevokedPrefix + random_token(48));
+              message.end(net);
+            }));
+  return answer.code == kNoError ? ok() : answer.error("revoke the secret for " + link.peer.str());
 }
 
 }  // namespace mk::mirror

@@ -8,8 +8,8 @@
 #include "mk/base/ip.h"
 #include "mk/base/result.h"
 
-// The two requests to DRBD 8.4 that do not go through drbdsetup: the status, which is read twice a second,
-// and the connection, whose secret drbdsetup takes only as an argument. Blocking.
+// The requests to DRBD 8.4 that do not go through drbdsetup: the status, which is read twice a second, and
+// those with a secret, which drbdsetup takes only as an argument. Blocking.
 namespace mk::mirror {
 
 // The blocks of ext4's metadata end with their own CRC32C, so that checksum would find two versions equal.
@@ -39,5 +39,7 @@ Device device_of_state(std::uint32_t word);
 Result<std::optional<DeviceStatus>> read_device_status(int minor);
 // DRBD refuses a peer that disagrees on `can_compare`, and v1.37.3+mk.3 connects without it.
 Result<void> connect_resource(const std::string& resource, const Link& link, bool can_compare);
+// Replaces the link's secret by one that no peer has, so that every later handshake fails.
+Result<void> revoke_secret(const Link& link);
 
 }  // namespace mk::mirror

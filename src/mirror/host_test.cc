@@ -47,6 +47,10 @@ TEST_CASE("DRBD's state word gives the device") {
   CHECK(text(1, 0, 8, 8, 6, 0b100000) == "Primary frozen UpToDate Connecting");
   CHECK(text(1, 0, 0, 2, 5, 0b010000) == "Primary frozen Diskless StandAlone");
   CHECK(text(2, 0, 0, 7, 6, 0) == "Secondary Consistent StandAlone");
+  for (std::uint32_t connection = 0; connection <= 10; ++connection) {
+    CHECK(device_of_state(2 | connection << 4).is_closing == (connection >= 3 && connection <= 7));
+    CHECK_FALSE(device_of_state(1 | connection << 4).is_closing);
+  }
 }
 
 TEST_CASE("only the two copies of a volume agree on its secret") {

@@ -45,6 +45,9 @@ class Site {
 
   // v1.37.3+mk.3 lacks these three.
   bool writes_through = true, knows_lineage = true, keeps_history = true;
+  // A secondary that loses its connection takes seconds to close it, or deadlocks.
+  enum class Closing { kAtOnce, kSlowly, kNever };
+  Closing closing = Closing::kAtOnce;
   bool keeps_states = false;
   std::set<std::string> states;  // that a node has observed
 
@@ -316,12 +319,17 @@ class Site {
     Node& peer = peer_of(node);
     Kernel& kernel = node.end.kernel.value();
     const bool is_linked = node.hears_peer && peer.hears_peer && is_awake(peer) && peer.end.kernel;
+    if (kernel.device.is_closing && !kernel.is_deadlocked && chance(200)) node.end.finish_closing();
     if (kernel.device.connection == Connection::kConnecting && is_linked && chance(4)) return shake_hands();
     if (!kernel.device.is_connected()) return;
     const bool shares_session = peer.end.kernel && peer.end.kernel->session == kernel.session;
     if (shares_session && is_awake(peer) && peer.hears_peer) send(node, peer);
     if (shares_session && is_linked) return receive(node, peer);
-    if (chance(16)) acknowledge(node, node.end.lose_connection(Connection::kConnecting, uuids_));
+    if (!chance(16)) return;
+    acknowledge(node, node.end.lose_connection(Connection::kConnecting, uuids_));
+    kernel.device.is_closing =
+        closing != Closing::kAtOnce && !kernel.device.is_primary && node.end.has_disk();
+    kernel.is_deadlocked = kernel.device.is_closing && closing == Closing::kNever;
   }
 
   // The part that needs only the way from the node to its peer.
@@ -366,6 +374,7 @@ class Site {
     End &first = nodes_[0].end, &second = nodes_[1].end;
     if (!first.has_disk() || !second.has_disk() || first.device().connection != second.device().connection)
       return;
+    if (first.device().is_closing || second.device().is_closing) return;
     const int direction = direction_of(first, second);
     End &source = direction > 0 ? first : second, &target = direction > 0 ? second : first;
     const bool is_authentic =
@@ -479,8 +488,12 @@ class Site {
   std::deque<Command> commands_of(Node& node, Action action, const std::string& peer_key) {
     End& end = node.end;
     const auto always = [](auto command) -> Command { return [command] { return command(), true; }; };
-    const Command disconnect = always(
-        [this, &node] { acknowledge(node, node.end.lose_connection(Connection::kStandAlone, uuids_)); });
+    const Command disconnect = always([this, &node] {
+      if (node.end.device().may_be_deadlocked())
+        node.end.kernel->peer_key = kRevoked;
+      else
+        acknowledge(node, node.end.lose_connection(Connection::kStandAlone, uuids_));
+    });
     const Command resume = always([this, &node] { acknowledge(node, node.end.resume(uuids_)); });
     const Command promote_alone = [this, &end] { return end.promote(true, uuids_); };
     const Command demote = always([&end] { end.device().is_primary = false, end.store_flags(); });

@@ -5,12 +5,14 @@ import time
 from typing import Any
 
 from copies import BLOCK_BYTES, differing_blocks, directory_of, read_file
+from machine import CommandFailed
 from node_faults import reboot
-from pair import NODES, on_both, other, require, wait_until
+from pair import ADDRESSES, NODES, on_both, other, require, wait_until
 from rows import CLAIM
 from scenario import MOUNTED, VOLUME, Site
 
 VERIFY = f"mk volume verify {VOLUME}"
+DEADLOCK_ATTEMPTS = 10  # The deadlock depends on the order of two packets.
 DAMAGE = b"damaged\n" * (BLOCK_BYTES // 8)
 
 
@@ -29,12 +31,16 @@ def wait_result(site: Site, result: str, after: str = "") -> dict[str, Any]:
     return comparison(site)
 
 
+def request_comparison(site: Site) -> None:
+    site.pair.kubectl("annotate", "--overwrite", "pv", site.pair.record(CLAIM)["name"], f"mk.io/mirror-verify={time.time_ns()}")
+
+
 def cut_in_comparison(site: Site) -> None:
     """The secondary dies while it is time for the next range, and the busy primary goes on alone. Both nodes have a turn."""
     for _ in NODES:
         with site.rows.busy(True):
-            primary, volume = site.wait_healthy(), site.pair.record(CLAIM)["name"]
-            site.pair.kubectl("annotate", "--overwrite", "pv", volume, f"mk.io/mirror-verify={time.time_ns()}")
+            primary = site.wait_healthy()
+            request_comparison(site)
             states = "grep -q cs:Verify /proc/drbd"
             site.pair.run(other(primary), f"until {states}; do sleep 0.1; done; while {states}; do sleep 0.1; done")
             time.sleep(site.random.uniform(0, 1.5))
@@ -44,6 +50,47 @@ def cut_in_comparison(site: Site) -> None:
             site.pair.boot(other(primary))
         site.wait_healthy()
         site.drain(primary)
+
+
+def keep_connected(site: Site, node: str) -> None:
+    """Until its next boot, neither DRBD nor mk on the node ends the connection, as after a crash of DRBD's receiver."""
+    port = 10300 + site.pair.record(CLAIM)["slot"]
+    own, peer = (f"ipv4:{ADDRESSES[each]}:{port}" for each in (node, other(node)))
+    site.pair.run(node, f"drbdsetup net-options {own} {peer} --ko-count=0 && "
+                        "printf '#!/bin/sh\\nexec sleep 999\\n' > /var/tmp/hang && chmod +x /var/tmp/hang && "
+                        "mount --bind /var/tmp/hang $(command -v drbdsetup)")
+
+
+def deadlock_secondary(site: Site, stays_connected: bool) -> str:
+    for attempt in range(1, DEADLOCK_ATTEMPTS + 1):
+        with site.rows.busy(True):
+            primary = site.wait_healthy()
+            if stays_connected:
+                keep_connected(site, primary)
+            request_comparison(site)
+            site.pair.run(other(primary), "until grep -q cs:Verify /proc/drbd; do sleep 0.05; done")
+            site.pair.disk_of_copies(primary).stall()
+            time.sleep(1)
+            site.pair.disk_of_copies(primary).cut_power()
+            time.sleep(8)
+            receiver = site.pair.run(other(primary), "cat /proc/$(pgrep ^drbd_r_)/stack", check=False)
+            site.wait_served(other(primary))
+            site.pair.cut_power(primary)
+            site.pair.boot(primary)
+        site.check()
+        if "drbd_al_begin_io" in receiver:
+            return f"DRBD deadlocked in attempt {attempt}"
+    raise CommandFailed(f"DRBD did not deadlock in {DEADLOCK_ATTEMPTS} attempts, so this step has tested only the usual failover")
+
+
+def disk_failure_in_comparison(site: Site) -> str:
+    """The disk of the busy primary fails during a comparison, which deadlocks DRBD on the secondary. That node takes over."""
+    return deadlock_secondary(site, stays_connected=False)
+
+
+def deadlock_while_connected(site: Site) -> str:
+    """The deadlocked secondary also takes over from a primary that keeps the connection open."""
+    return deadlock_secondary(site, stays_connected=True)
 
 
 class Sample:

@@ -56,6 +56,8 @@ STEPS = [
     step(volume_steps.lost_cache),
     step(comparison_steps.verify_busy),
     step(comparison_steps.cut_in_comparison),
+    step(comparison_steps.disk_failure_in_comparison),
+    step(comparison_steps.deadlock_while_connected),
     step(comparison_steps.damaged_secondary),
     step(comparison_steps.damaged_primary),
     step(comparison_steps.damaged_by_power_cut),

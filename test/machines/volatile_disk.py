@@ -44,11 +44,15 @@ class VolatileDisk:
             self.sockets.cleanup()
         self.process = self.sockets = None
 
-    def copy_to(self, target: Path) -> None:
-        """Writes what a power cut at this moment would leave."""
+    def stall(self) -> None:
+        """The disk answers no request from now on."""
         if self.process:
             self.process.send_signal(signal.SIGSTOP)
             os.waitpid(self.process.pid, os.WUNTRACED)
+
+    def copy_to(self, target: Path) -> None:
+        """Writes what a power cut at this moment would leave."""
+        self.stall()
         try:
             subprocess.run(["cp", "--sparse=always", self.image, target], check=True)
         finally:
