@@ -3,7 +3,7 @@
 import unittest
 
 from lab import fixture
-from lab.cluster import Agent, Cluster
+from lab.cluster import Agent, Cluster, tail
 from lab.fixture import long, pod
 from lab.wait import eventually
 
@@ -19,6 +19,8 @@ class FailingDisk(unittest.TestCase):
         self.shell('truncate -s 600M "$0.img"; mkfs.ext4 -q "$0.img"; mount -m -o loop,errors=remount-ro "$0.img" "$0"')
         self.agent.start()
         self.cluster.wait_ready(self.host.name)
+        # The Node can be Ready while the kubelet still creates its sockets, and a start that fails has another message.
+        eventually(lambda: "node started" in tail(self.agent.log, 10000), 30, "the end of the agent's start")
         self.node = f"/api/v1/nodes/{self.host.name}"
 
     def shell(self, script):
