@@ -343,6 +343,14 @@ class Decision {
   const Device device_;
 };
 
+// The trash must get the writes that the unmount flushes. They would freeze if the secondary left first.
+Step stop_deleted(const Device& device, const Observation& seen) {
+  if (device.is_peer_primary && device.is_mirrored()) return {};
+  if (!device.is_primary || device.is_frozen) return {Action::kAbort};
+  if (seen.is_busy) return {};
+  return {seen.is_mounted && !seen.is_wanted && seen.problem.empty() ? Action::kUnmount : Action::kAbort};
+}
+
 rt::Duration time_since(std::optional<rt::MonoTime>& since, bool holds, rt::MonoTime now) {
   since = holds ? std::optional(since.value_or(now)) : std::nullopt;
   return now - since.value_or(now);
@@ -363,7 +371,8 @@ Step decide(const Assignment& assignment, const Observation& seen) {
     return {Action::kAbort};
   if (assignment.kind == Kind::kUnknown) return {};
   if (assignment.kind == Kind::kKept) return Decision(assignment, seen).step();
-  if (seen.device) return {Action::kAbort};
+  if (seen.device)
+    return assignment.kind == Kind::kDeleted ? stop_deleted(*seen.device, seen) : Step{Action::kAbort};
   if (assignment.kind == Kind::kLeftOver) return {};
   return seen.key.empty() ? Decision(assignment, seen).confirm_removal() : Step{Action::kRemove};
 }

@@ -482,6 +482,28 @@ TEST_CASE("a copy's files are removed only with its volume") {
   CHECK(decide({Kind::kDeleted, record}, has_files).action == Action::kRemove);
 }
 
+TEST_CASE("the devices of a deleted volume stay until its file system is unmounted") {
+  const Assignment deleted{Kind::kDeleted};
+  Observation seen{"key"};
+  Device& device = seen.device.emplace(Device{.disk = DiskState::kUpToDate,
+                                              .connection = Connection::kConnected,
+                                              .is_peer_primary = true,
+                                              .peer_disk = DiskState::kUpToDate});
+  CHECK(decide(deleted, seen).action == Action::kNone);
+  device.is_peer_primary = false;
+  CHECK(decide(deleted, seen).action == Action::kAbort);
+
+  device.is_primary = seen.is_mounted = true;
+  CHECK(decide(deleted, seen).action == Action::kUnmount);
+  seen.is_busy = true;
+  CHECK(decide(deleted, seen).action == Action::kNone);
+  device.is_frozen = true;
+  CHECK(decide(deleted, seen).action == Action::kAbort);
+  device.is_frozen = seen.is_busy = false;
+  seen.problem = "the unmount has failed";
+  CHECK(decide(deleted, seen).action == Action::kAbort);
+}
+
 TEST_CASE("a current copy whose files are gone is reported, and not created again") {
   Record record = api::mirror::new_record("a");
   record.copies[0].key = std::string(64, 'a');

@@ -43,15 +43,20 @@ def remove_database(site: Site) -> None:
 
 
 def undelete(site: Site) -> str:
-    """A deleted claim leaves only the trash, and is undeleted."""
+    """A deleted claim leaves only the trash, and is undeleted with the data that was not synced."""
     directories = {node: directory_of(site.pair, node) for node in NODES}
-    remove_database(site)
+    primary = site.wait_served()
+    with site.pair.slow_link(other(primary)):
+        written = site.pair.run(primary, f"head -c 8M /dev/urandom | tee {MOUNTED}/unsynced | md5sum")
+        remove_database(site)
     for node, directory in directories.items():
         left = site.pair.run(node, f"ls -d {directory} 2> /dev/null; losetup -a; grep cs: /proc/drbd; "
                                    "nft list tables | grep mirror", check=False)
         require(not left, "this is left: " + left)
     said = site.pair.admin(f"mk volume list --deleted; mk volume undelete {CLAIM}")
     site.start_database()
+    kept = site.pair.run(site.wait_served(), f"cd {MOUNTED} && md5sum < unsynced && rm unsynced")
+    require(kept == written, "the file that was not synced has changed")
     return said
 
 
