@@ -47,7 +47,7 @@ def undelete(site: Site) -> str:
     directories = {node: directory_of(site.pair, node) for node in NODES}
     primary = site.wait_served()
     with site.pair.slow_link(other(primary)):
-        written = site.pair.run(primary, f"head -c 8M /dev/urandom | tee {MOUNTED}/unsynced | md5sum")
+        written = site.pair.run(primary, f"cd {MOUNTED} && head -c 8M /dev/urandom > unsynced && md5sum < unsynced")
         remove_database(site)
     for node, directory in directories.items():
         left = site.pair.run(node, f"ls -d {directory} 2> /dev/null; losetup -a; grep cs: /proc/drbd; "
