@@ -76,10 +76,6 @@ if [ "$mode" != --fast ]; then
 fi
 
 # Said again, last: whoever reads the output of a CI service often sees only its end.
-if [ "$system_failed" -gt 0 ]; then
-  echo "==> system tests that failed"
-  awk '/^[^ ]/ {failed = 0} /^FAIL | FAIL / {failed = 1} failed' build/system-tests.log
-fi
 if [ -n "$skipped" ]; then
   echo "==> system tests that were skipped"
   awk '/^[^ ]/ {skipped = 0} /^SKIP / {skipped = 1} skipped' build/system-tests.log
@@ -90,6 +86,10 @@ grep -a '^tests that were left out' build/system-tests.log || true
 [ "$UNIT_LEFT_OUT" -eq 0 ] || echo "unit tests that were left out: $UNIT_LEFT_OUT that take long; --long runs them too"
 [ "${#modules[@]}" -eq 0 ] ||
   echo "unit tests that were left out: those of all modules but ${modules[*]} (MK_UNIT_TESTS); scripts/test_sanitizers.sh runs all"
+if [ "$system_failed" -gt 0 ]; then
+  echo "==> system tests that failed"
+  awk '/^[^ ]/ {failed = 0} /^FAIL | FAIL / {failed = 1} failed' build/system-tests.log
+fi
 echo "==> all: $UNIT_PASSED unit tests and $system_passed system tests passed"
 [ "$UNIT_SKIPPED" -eq 0 ] || skipped=$((${skipped:-0} + UNIT_SKIPPED))
 passed=$((UNIT_PASSED + system_passed))

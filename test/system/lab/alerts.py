@@ -6,6 +6,7 @@ import email.message
 import email.policy
 import http.server
 import json
+import logging
 import pathlib
 import socket
 import socketserver
@@ -130,6 +131,8 @@ class MailServer:
             given = (arguments[-1].login.decode(), arguments[-1].password.decode())
             return AuthResult(success=given == (self.USER, self.PASSWORD), handled=False)
 
+        # aiosmtpd logs a traceback when mk refuses its certificate, which would look like a failed test.
+        logging.getLogger("mail.log").setLevel(logging.CRITICAL)
         options: dict[str, Any] = {}
         if tls:
             options = {"authenticator": authenticate, "auth_required": starttls, "auth_require_tls": starttls}
