@@ -124,6 +124,7 @@ def machines(folder: Path) -> list[Step]:
         command = f"test/machines/{script} --release {shlex.quote(str(folder / 'dist'))} {words}"
         return Step(name, minutes, command.strip(), ("release-amd64",))
 
+    previous = shlex.quote(str(folder / "previous"))
     traits = sorted(each.stem for each in ROOT.glob("test/machines/traits/*.sh") if each.stem not in ("laptop", "drbd"))
     return [
         *(with_release(f"vm-{system}", 21 if system in ("apparmor", "reduced-kernel", "selinux") else 12, "first_hour.py",
@@ -133,7 +134,10 @@ def machines(folder: Path) -> list[Step]:
         with_release("vm-laptop", 20, "laptop.py"),
         with_release("vm-stories", 41, "stories.py"),
         with_release("vm-damage", 5, "damage.py"),
-        with_release("vm-mirrored", 75, "mirrored.py"),
+        Step("release-previous", 15, f"cd {previous}; packaging/build.sh {RELEASE_URL} dist amd64", ("previous",),
+             needs_build_host),
+        dataclasses.replace(with_release("vm-mirrored", 75, "mirrored.py", f"--earlier {previous}/dist/mk-linux-amd64"),
+                            after=("release-amd64", "release-previous")),
         with_release("vm-mirrored-servers", 15, "mirrored.py", "--servers --hardware ext4-512-two power_cut power_cut_of_both "
                      "shutdown_of_both isolation lost_quorum lost_peer_and_quorum"),
         Step("vm-devices", 5, f"{DEV}; test/machines/devices.py", obstacle=needs_build_host),
