@@ -270,12 +270,13 @@ class Decision {
     return exclude_peer(Action::kNone);
   }
 
-  // The copy loses its verification with the device, so take_over() has its turn first.
+  // The copy loses its verification with the device, so it excludes its peer first. It would also lose its
+  // deleted files, so withdraw() alone removes such a device.
   Choice remove_stuck_device() const {
     if (device_.is_closing && seen_.connecting_for >= kTakeOverAfter) return Step{Action::kDisconnect};
     if (!device_.is_stuck) return std::nullopt;
     const bool may_take_over = record_.are_both_current() && seen_.unmirrored_for < kTakeOverAfter;
-    return may_take_over ? Step() : Step{Action::kAbort};
+    return stop_joining().value_or(may_take_over || seen_.is_displaced ? Step() : Step{Action::kAbort});
   }
 
   Choice claim() const {
@@ -344,8 +345,9 @@ class Decision {
 };
 
 // The trash must get the writes that the unmount flushes. They would freeze if the secondary left first.
-Step stop_deleted(const Device& device, const Observation& seen) {
-  if (device.is_peer_primary && device.is_mirrored()) return {};
+// The request to fence the primary shows that no mk will unmount there.
+Step stop_deleted(const Assignment& assignment, const Device& device, const Observation& seen) {
+  if (device.is_peer_primary && device.is_mirrored() && assignment.node_to_fence.empty()) return {};
   if (!device.is_primary || device.is_frozen) return {Action::kAbort};
   if (seen.is_busy) return {};
   return {seen.is_mounted && !seen.is_wanted && seen.problem.empty() ? Action::kUnmount : Action::kAbort};
@@ -372,7 +374,8 @@ Step decide(const Assignment& assignment, const Observation& seen) {
   if (assignment.kind == Kind::kUnknown) return {};
   if (assignment.kind == Kind::kKept) return Decision(assignment, seen).step();
   if (seen.device)
-    return assignment.kind == Kind::kDeleted ? stop_deleted(*seen.device, seen) : Step{Action::kAbort};
+    return assignment.kind == Kind::kDeleted ? stop_deleted(assignment, *seen.device, seen)
+                                             : Step{Action::kAbort};
   if (assignment.kind == Kind::kLeftOver) return {};
   return seen.key.empty() ? Decision(assignment, seen).confirm_removal() : Step{Action::kRemove};
 }

@@ -3,6 +3,7 @@
 #include <catch2/catch.hpp>
 
 #include <cstdlib>
+#include <functional>
 
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
@@ -120,17 +121,22 @@ bool is_found_without(bool Site::*protection, void (*story)(Site&, std::uint64_t
   return false;
 }
 
+// Fails the test with the seed and the site's log if the story violates a rule.
+void require_safe(Site& site, std::uint64_t seed, const std::function<void(Site&, std::uint64_t)>& story) {
+  try {
+    story(site, seed);
+  } catch (const model::Violation& found) {
+    FAIL("seed " << seed << ": " << found.what() << "\n" << site.log());
+  }
+}
+
 }  // namespace
 
 TEST_CASE("faults: no acknowledged row is lost, no brain splits, and the volume comes back") {
   std::size_t rows = 0;
   for (std::uint64_t seed = 1; seed <= seed_count(150); ++seed) {
     Site site(seed, decide);
-    try {
-      play(site, seed);
-    } catch (const model::Violation& found) {
-      FAIL("seed " << seed << ": " << found.what() << "\n" << site.log());
-    }
+    require_safe(site, seed, play);
     rows += site.acknowledged();
   }
   CHECK(rows > 20 * seed_count(150));
@@ -139,11 +145,7 @@ TEST_CASE("faults: no acknowledged row is lost, no brain splits, and the volume 
 TEST_CASE("a store that goes back to any earlier record loses no row, and the volume comes back") {
   for (std::uint64_t seed = 1; seed <= seed_count(300); ++seed) {
     Site site = healthy_site(seed);
-    try {
-      play_restore(site, seed);
-    } catch (const model::Violation& found) {
-      FAIL("seed " << seed << ": " << found.what() << "\n" << site.log());
-    }
+    require_safe(site, seed, play_restore);
   }
 }
 
@@ -179,16 +181,40 @@ TEST_CASE("a secondary that DRBD has deadlocked takes over from a primary that h
   CHECK(site.record().primary == "b");
 }
 
+TEST_CASE("a stuck secondary keeps its deleted files when they are the only current copy") {
+  Site site = healthy_site(GENERATE(range(1U, 9U)));
+  const Site::Closing closing =
+      GENERATE(Site::Closing::kAtOnce, Site::Closing::kSlowly, Site::Closing::kNever);
+  site.closing = closing;
+  site.lose_only_disk(0);
+  site.run(2);
+  site.delete_files(1);
+  site.run(GENERATE(0, 90));
+  site.cut_power(0);
+  const bool is_served = serves_within(site, 200);
+  CHECK(site.has_deleted_files(1));
+  if (closing == Site::Closing::kAtOnce) CHECK(is_served);
+}
+
+TEST_CASE("a stuck secondary outdates a joining peer before it loses its verification") {
+  Record record = healthy_site(1).record();
+  record.primary.clear();
+  record.copies[0].state = State::kJoining;
+  Observation seen{record.copies[1].key, record.copies[1].address,
+                   Device{.disk = DiskState::kUpToDate, .is_closing = true, .is_stuck = true}};
+  seen.is_verified = true;
+  const Step first = decide({Kind::kKept, record, 1}, seen);
+  REQUIRE(first.action == Action::kNone);
+  REQUIRE(first.write.value().copies[0].state == State::kOutdated);
+  CHECK(decide({Kind::kKept, first.write.value(), 1}, seen).action == Action::kAbort);
+}
+
 TEST_CASE("faults lose no row while secondaries close their connections slowly or never") {
   const Site::Closing closing = GENERATE(Site::Closing::kSlowly, Site::Closing::kNever);
   for (std::uint64_t seed = 1; seed <= seed_count(50); ++seed) {
     Site site(seed, decide);
     site.closing = closing;
-    try {
-      play(site, seed);
-    } catch (const model::Violation& found) {
-      FAIL("seed " << seed << ": " << found.what() << "\n" << site.log());
-    }
+    require_safe(site, seed, play);
   }
 }
 
@@ -374,13 +400,11 @@ TEST_CASE("faults during a difference or its repair lose no row") {
   for (std::uint64_t seed = 1; seed <= seed_count(40); ++seed) {
     Site site = healthy_site(seed);
     site.damage(seed % 2, seed % 3 != 0);
-    try {
-      site.run(static_cast<int>(seed / 2 % 4));
-      site.add_fault();
-      play(site, seed);
-    } catch (const model::Violation& found) {
-      FAIL("seed " << seed << ": " << found.what() << "\n" << site.log());
-    }
+    require_safe(site, seed, [](Site& damaged, std::uint64_t its_seed) {
+      damaged.run(static_cast<int>(its_seed / 2 % 4));
+      damaged.add_fault();
+      play(damaged, its_seed);
+    });
   }
 }
 
@@ -490,6 +514,7 @@ TEST_CASE("the devices of a deleted volume stay until its file system is unmount
                                               .is_peer_primary = true,
                                               .peer_disk = DiskState::kUpToDate});
   CHECK(decide(deleted, seen).action == Action::kNone);
+  CHECK(decide({.kind = Kind::kDeleted, .node_to_fence = "a"}, seen).action == Action::kAbort);
   device.is_peer_primary = false;
   CHECK(decide(deleted, seen).action == Action::kAbort);
 

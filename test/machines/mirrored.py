@@ -72,6 +72,7 @@ STEPS = [
     step(node_faults.hung_node),
     step(volume_steps.restore_backup),
     step(volume_steps.undelete),
+    step(volume_steps.delete_on_hung_node, needs_agents=True),
     step(volume_steps.lost_current_copy, disks=(2,)),
     step(volume_steps.left_over_copy),
     step(volume_steps.lost_copies, disks=(2,)),

@@ -60,6 +60,23 @@ def undelete(site: Site) -> str:
     return said
 
 
+def delete_on_hung_node(site: Site) -> str:
+    """A volume is deleted while only the kernel of its primary works, and is undeleted from the other node."""
+    pair, primary = site.pair, site.wait_healthy()
+    directory = directory_of(pair, primary)
+    pair.run(primary, "systemctl stop mk")
+    pair.kubectl("delete", "statefulset/rows", "pod/rows-0", "--force", "--grace-period=0", "--ignore-not-found")
+    pair.kubectl("delete", f"pvc/{CLAIM}", "--wait=false")
+    wait_until("the volume is gone", lambda: not pair.get("persistentvolumes")["items"])
+    pair.run(primary, "systemctl start mk")
+    site.wait_reported("MirrorLeftOver")
+    wait_until("the device is gone", lambda: not pair.run(primary, "losetup -a"))
+    pair.run(primary, f"rm -r {directory}")
+    said = pair.admin(f"mk volume undelete {CLAIM}")
+    site.start_database()
+    return said
+
+
 def convert(site: Site) -> str:
     """A local volume becomes a mirrored one."""
     remove_database(site)
