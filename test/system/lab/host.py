@@ -4,6 +4,7 @@ Ending a host's first process is like pulling its plug: every process, mount and
 """
 
 import contextlib
+import glob
 import os
 import pathlib
 import select
@@ -127,12 +128,17 @@ class Host:
         run("ip", "link", "set", self._leg, "up")
 
     def end(self):
+        """The kernel kills the processes after `unshare` has ended, and until then they still write files."""
+        namespace = mount_namespace(f"/proc/{self._pid}") if self.running() else None
         for process in self._processes:
             process.forget()
         if self._init.poll() is None:
             self._init.kill()
         self._init.wait()
         self._init.stdout.close()
+        if namespace:
+            with contextlib.suppress(AssertionError):  # A process that waits for a hung device writes nothing.
+                eventually(lambda: namespace not in map(mount_namespace, glob.glob("/proc/[0-9]*/task/*")), 5)
 
 
 class DisposableHost(Host):
@@ -210,6 +216,14 @@ class Process:
         if self._entered.poll() is None:
             self._entered.kill()
         self._entered.wait()
+
+
+def mount_namespace(task):
+    """None for a task that has ended, also if it is still a zombie."""
+    try:
+        return os.readlink(task + "/ns/mnt")
+    except OSError:
+        return None
 
 
 def children(pid):
