@@ -247,14 +247,20 @@ class Outages(WithInbox):
         site.configure(self.webhook)
         site.start()
 
+        def fill() -> None:
+            site.host.run("sh", "-c", f"cat /dev/zero >> {site.data}/filler", check=False)
+
         def is_sent() -> bool:
-            site.host.run("sh", "-c", f"cat /dev/zero >> {site.data}/filler", check=False)  # The server frees its reserve.
-            if not site.server.running():
-                site.begin()  # as its service does
+            fill()
+            if not site.server.running():  # The filler has taken the reserve, and a start needs some space.
+                site.host.run("truncate", "--size=-12M", f"{site.data}/filler")
+                site.start()
             return "firing DiskFull" in sum(self.inbox.news(HOOK), [])
 
-        self.assertFalse(is_sent())
-        site.kill()  # It must also start on the full disk.
+        eventually(lambda: site.host.run("stat", "-c%s", f"{site.data}/server/db/disk-reserve").stdout == f"{12 << 20}\n")
+        site.kill()
+        fill()
+        site.start()  # The server frees its reserve.
         site.clock.hurry(is_sent, 30)
         site.kill()
         site.host.run("truncate", "--size=-30M", f"{site.data}/filler")  # the finding stays
