@@ -63,6 +63,8 @@ def keep_connected(site: Site, node: str) -> None:
 
 def deadlock_secondary(site: Site, stays_connected: bool) -> str:
     for attempt in range(1, DEADLOCK_ATTEMPTS + 1):
+        # Each attempt evicts a young pod. A change of the spec ends the StatefulSet's back-off, which would grow to minutes.
+        site.pair.kubectl("patch", "statefulset/rows", "-p", f'{{"spec": {{"revisionHistoryLimit": {attempt}}}}}')
         with site.rows.busy(True):
             primary = site.wait_healthy()
             if stays_connected:
