@@ -4,6 +4,7 @@ import os
 
 from k3s import K3s
 from lab import fixture
+from lab.wait import eventually
 
 
 def snapshot_of(folder):
@@ -25,6 +26,8 @@ class Machine:
         self.k3s = K3s(host.folder + "/root")
 
     def migrate(self, *words, check=True):
+        if check and "--undo" in words:  # A child of a stopped mk has mk's command line until it executes its program.
+            eventually(lambda: self.host.run("pgrep", "-f", "^[^ ]*/mk[^ /]* (server|agent)", check=False).returncode == 1)
         flags = self.cluster.node_flags(self.host, self.data)
         return self.host.run(fixture.lab.mk, "migrate", "--no-start", *words, *flags, check=check, timeout=120)
 

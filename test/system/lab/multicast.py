@@ -9,7 +9,8 @@ from lab import programs
 from lab.cluster import tail
 from lab.wait import eventually
 
-# It prints the addresses and lifetimes that the nodes answer to one multicast question.
+# It prints the addresses that the nodes answer to a multicast question. A responder does not repeat an answer within a second
+# (RFC 6762, section 6), so the program asks at least twice.
 ASK = """
 import ipaddress, json, sys, time, zeroconf
 name, version = sys.argv[1] + ".", sys.argv[2]
@@ -17,9 +18,12 @@ client = zeroconf.Zeroconf(ip_version=zeroconf.IPVersion[f"V{version}Only"])
 question = zeroconf.DNSOutgoing(0)
 for kind in (1, 28):
     question.add_question(zeroconf.DNSQuestion(name, kind, 1))
-client.send(question)
-time.sleep(1.5)
-found = [each for each in client.cache.entries_with_name(name) if isinstance(each, zeroconf.DNSAddress)]
+for attempt in range(5):
+    client.send(question)
+    time.sleep(1.2)
+    found = [each for each in client.cache.entries_with_name(name) if isinstance(each, zeroconf.DNSAddress)]
+    if found and attempt > 0:
+        break
 print(json.dumps(sorted({str(ipaddress.ip_address(each.address)) for each in found})))
 """
 
