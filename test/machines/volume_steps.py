@@ -64,6 +64,7 @@ def delete_on_hung_node(site: Site) -> str:
     """A volume is deleted while only the kernel of its primary works, and is undeleted from the other node."""
     pair, primary = site.pair, site.wait_healthy()
     directory = directory_of(pair, primary)
+    volume = pair.get(f"namespaces/default/persistentvolumeclaims/{CLAIM}")["spec"]["volumeName"]
     pair.run(primary, "systemctl stop mk")
     pair.kubectl("delete", "statefulset/rows", "pod/rows-0", "--force", "--grace-period=0", "--ignore-not-found")
     pair.kubectl("delete", f"pvc/{CLAIM}", "--wait=false")
@@ -72,7 +73,9 @@ def delete_on_hung_node(site: Site) -> str:
     site.wait_reported("MirrorLeftOver")
     wait_until("the device is gone", lambda: not pair.run(primary, "losetup -a"))
     pair.run(primary, f"rm -r {directory}")
-    said = pair.admin(f"mk volume undelete {CLAIM}")
+    [entry] = [each for each in json.loads(pair.admin("mk volume list --deleted -o json"))["items"]
+               if each["volumeObject"]["metadata"]["name"] == volume]
+    said = pair.admin(f"mk volume undelete --id {entry['id']}")
     site.start_database()
     return said
 
