@@ -31,7 +31,7 @@ def read_file(pair: ResumedPair, node: str, pattern: str = "data.img") -> bytes:
         return files[0].read_bytes()
     finally:
         disk.unlink()
-        subprocess.run(["umount", mount], check=True)
+        subprocess.run(["umount", "--lazy", mount], check=True)  # A new child of another thread may have the file open.
 
 
 def rows_in(image: bytes, scratch: Path) -> set[int]:
