@@ -261,6 +261,7 @@ class Outages(WithInbox):
         site.kill()
         fill()
         site.start()  # The server frees its reserve.
+        self.assertFalse(is_sent())
         site.clock.hurry(is_sent, 30)
         site.kill()
         site.host.run("truncate", "--size=-30M", f"{site.data}/filler")  # the finding stays
