@@ -106,6 +106,9 @@ class Server : public ApiServer {
     component_statuses_.add(std::move(name), std::move(check));
   }
   Result<net::HttpClient*> kubelet_of(const std::string& node) override { return nodes_->kubelet_of(node); }
+  void set_own_kubelet(std::string node, net::Dial dial) override {
+    nodes_->set_own_kubelet(std::move(node), std::move(dial));
+  }
   void add_metrics(std::function<std::string()> source) override { metrics_.add_source(std::move(source)); }
   Result<void> listen_for(const MetricSet& component, const std::string& address, int port) override;
 

@@ -170,6 +170,7 @@ class NodeKubelet : public Kubelet {
     options_.client_certificate = std::move(client_certificate);
     return server_.set_identity(std::move(identity));
   }
+  Result<UniqueFd> connect_api_server() override { return server_.connect_api_server(); }
   volumes::Trash trash() const override { return trash_of(options_); }
   bool node_ready() const override { return node_.ready(); }
 

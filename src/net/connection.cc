@@ -170,7 +170,7 @@ void Connection::set_client(Result<pki::CertificateInfo> client) {
 }
 
 void Connection::recheck_client() {
-  if (!client_certificate_) return;
+  if (!client_certificate_ || !stream_.ssl()) return;
   client_certificate_.reset();
   set_client(verify_client(peer_certificates(stream_.ssl()), shared_->client_ca_pem, handshake_second_));
   if (!client_certificate_) revoked_at_ = shared_->clock.mono();
@@ -205,7 +205,7 @@ rt::Task<> Connection::serve(std::shared_ptr<Connection> self) {
   if (!proxies.empty() && is_in_ranges(self->stream_.remote_address(), proxies) &&
       !co_await self->accept_proxy_header())
     co_return;
-  if (const TlsContext tls = self->shared_->tls) {
+  if (const TlsContext tls = self->shared_->tls; tls && !self->client_certificate_) {
     // A handshake takes 45 kB, which a client that sends nothing does not get.
     self->set_deadline(self->shared_->limits.header_timeout);
     if (!self->stream_.has_pending() && !(co_await self->stream_.wait_readable()).ok()) co_return;

@@ -68,6 +68,8 @@ class Connection : public std::enable_shared_from_this<Connection> {
 
   static rt::Task<> serve(std::shared_ptr<Connection> self);
 
+  // A connection whose client is known before serve() has no TLS.
+  void set_client(Result<pki::CertificateInfo> client);
   // Closes the connection if it is late; a write that makes progress gets more time.
   void sweep(rt::MonoTime now);
   // Verifies the client's certificate against the server's present CAs. If it fails, further requests carry
@@ -106,7 +108,6 @@ class Connection : public std::enable_shared_from_this<Connection> {
   rt::Task<bool> accept_proxy_header();
   rt::Task<bool> handshake();
   rt::Task<bool> speaks_http2();
-  void set_client(Result<pki::CertificateInfo> client);
   // Nothing when the connection has come to its end; a refused request was answered.
   rt::Task<std::unique_ptr<RequestParser>> read_request();
   // What can be had without waiting, as Stream::try_read() tells it; `received` grows by it.

@@ -1,7 +1,11 @@
 #include "mk/net/server.h"
 
+#include <sys/socket.h>
+
+#include <array>
 #include <boost/asio/redirect_error.hpp>
 #include <boost/asio/use_awaitable.hpp>
+#include <cstring>
 
 #include "connection.h"
 #include "listen.h"
@@ -45,6 +49,18 @@ class HttpServerImpl : public DrainableHttpServer {
   }
 
   void set_passages(PassageChoice choose) override { shared_->passages = std::move(choose); }
+
+  Result<UniqueFd> connect_in_process(pki::CertificateInfo client) override {
+    if (!acceptor_->is_open()) return Error(Reason::kServiceUnavailable, "the server has stopped");
+    std::array<int, 2> ends{};
+    if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends.data()) != 0)
+      return Error(Reason::kServiceUnavailable, std::string("cannot make a socket: ") + std::strerror(errno));
+    auto connection = std::make_shared<Connection>(
+        shared_, Socket(acceptor_->get_executor(), asio::ip::tcp::v4(), ends[1]));
+    connection->set_client(std::move(client));
+    group_.spawn_contained("network", "HTTP connection", Connection::serve(std::move(connection)));
+    return UniqueFd(ends[0]);
+  }
 
   void set_edge_options(EdgeOptions options) override { shared_->edge = std::move(options); }
 

@@ -122,8 +122,17 @@ rt::Task<Result<void>> ServerNode::start_node() {
     node_thread_.thread.call([this] { worker_ = make_worker(); });
     MK_CO_TRY(co_await rt::run_on<Result<void>>(node_thread_.loop(), [this] { return worker_->start(); }));
   }
+  api_->set_own_kubelet(node_name_, [this] { return dial_kubelet(); });
   keep_role();
   co_return ok();
+}
+
+rt::Task<Result<int>> ServerNode::dial_kubelet() {
+  if (stopped_) co_return Error(Reason::kServiceUnavailable, "the kubelet has stopped");
+  auto connect = [this] { return worker_->connect_api_server(); };
+  MK_CO_ASSIGN(UniqueFd socket,
+               co_await rt::run_on<Result<UniqueFd>>(node_thread_.loop(), std::move(connect)));
+  co_return socket.release();
 }
 
 void ServerNode::connect_node() {

@@ -43,6 +43,7 @@ class ServerNode {
   rt::Task<> start_node_in_background();
   rt::Task<> start_node_offline();
   void connect_node();
+  rt::Task<Result<int>> dial_kubelet();
   void keep_role();
   rt::Task<> mark_control_plane();
 

@@ -547,6 +547,11 @@ rt::Task<Result<void>> Worker::start_parts() {
   co_return ok();
 }
 
+rt::Task<Result<UniqueFd>> Worker::connect_api_server() {
+  if (!kubelet_) co_return Error(Reason::kServiceUnavailable, "the kubelet does not run");
+  co_return kubelet_->connect_api_server();
+}
+
 std::string Worker::kubelet_address() const {
   return instance::is_every_address(kubelet_address_) ? kLocalAddress : kubelet_address_;
 }

@@ -69,6 +69,7 @@ class Worker {
   MetricSet& kubelet_metrics() { return kubelet_metrics_; }
   // Where this machine can connect to its kubelet.
   std::string kubelet_address() const;
+  rt::Task<Result<UniqueFd>> connect_api_server();
   // For a renewed certificate.
   Result<void> set_identity(net::TlsIdentity identity, pki::KeyPair client_certificate);
 

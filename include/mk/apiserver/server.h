@@ -117,6 +117,9 @@ class ApiServer {
   // The client for a node's kubelet, with this server's identity. It lives as long as the server. After
   // start().
   virtual Result<net::HttpClient*> kubelet_of(const std::string& node) = 0;
+  // The kubelet of this node runs in this process, and `dial` returns a socket to it that needs no TLS. After
+  // start().
+  virtual void set_own_kubelet(std::string node, net::Dial dial) = 0;
   // Shown by `kubectl get componentstatuses`: "" when healthy, else what is wrong. "etcd-0" is a check of
   // /livez and /readyz too.
   virtual void add_component(std::string name, std::function<std::string()> check) = 0;

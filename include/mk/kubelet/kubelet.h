@@ -90,8 +90,10 @@ class Kubelet {
   virtual void evict(const std::string& uid, const std::string& message) = 0;
   // For a renewed certificate: new connections see it.
   virtual Result<void> set_identity(net::TlsIdentity identity, pki::KeyPair client_certificate) = 0;
-  // Stopped answering, or Ready as last written to the API.
+  // Returns a socket for the API server of this process. It carries plain HTTP with all rights.
+  virtual Result<UniqueFd> connect_api_server() = 0;
   virtual volumes::Trash trash() const = 0;
+  // Stopped answering, or Ready as last written to the API.
   virtual bool node_ready() const = 0;
 };
 

@@ -30,6 +30,8 @@ class BodyReader {
 // All of a body. An answer that breaks off does so for who gets it too.
 rt::Task<> pass_on(BodyReader& from, BodyWriter& to);
 
+using Dial = std::function<rt::Task<Result<int>>()>;
+
 struct ClientOptions {
   std::string base_url;             // "https://10.0.0.1:6443"
   std::string ca_pem;               // trusted alone; "" with insecure
@@ -40,7 +42,7 @@ struct ClientOptions {
   std::string server_name;          // TLS name to expect, if not the host of base_url
   // How connections are made, if not over the network to base_url: a connected socket for each, which is the
   // client's from then on.
-  std::function<rt::Task<Result<int>>()> dial;
+  Dial dial;
   // Selects the requests that share HTTP/2 connections, if the server negotiates HTTP/2 in TLS. Such a
   // connection ends when a ping has no answer within request_timeout. Empty: none; upgrades never do.
   std::function<bool(const Request&)> multiplexed;

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "mk/base/bytes.h"
+#include "mk/base/unique_fd.h"
 #include "mk/net/http.h"
 #include "mk/net/tls_policy.h"
 #include "mk/net/websocket.h"
@@ -136,6 +137,9 @@ class HttpServer {
   virtual Result<void> set_identity(TlsIdentity identity) = 0;
   // Of new connections; nullptr: there are none.
   virtual void set_passages(PassageChoice choose) = 0;
+  // Returns a socket that leads to this server without TLS. Its requests count as those of `client`, so the
+  // socket must stay in this process.
+  virtual Result<UniqueFd> connect_in_process(pki::CertificateInfo client) = 0;
   // Stops listening, says GOAWAY to clients of HTTP/2, cancels what runs, closes connections.
   virtual rt::Task<> stop() = 0;
 };

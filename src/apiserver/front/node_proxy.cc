@@ -89,7 +89,8 @@ bool NodeProxy::handles(const RequestInfo& info) {
 }
 
 Result<net::HttpClient*> NodeProxy::kubelet_of(const std::string& node) {
-  if (tunnels_.has(node)) return make_client(node, "https://" + node, true);
+  if (tunnels_.has(node))
+    return make_client(node, "https://" + node, [this, node] { return tunnels_.connect(node); });
   return direct_client(node);
 }
 
@@ -98,14 +99,15 @@ Result<net::HttpClient*> NodeProxy::direct_client(const std::string& node) {
   if (!object) return not_found(api::resources::kNodes, node);
   if (api::str(object.json(), "status.nodeInfo.containerRuntimeVersion") == "simulated://")
     return Error(Reason::kBadRequest, "node " + node + " is simulated, and runs no containers");
+  if (node == own_node_) return make_client(node, "http://" + node, dial_own_);
   const std::string address(api::node_address(object.json(), "InternalIP"));
   if (address.empty())
     return Error(Reason::kServiceUnavailable, "node " + node + " has not reported an address yet");
-  return make_client(node, "https://" + endpoint_text(address, kubelet_port(object)), false);
+  return make_client(node, "https://" + endpoint_text(address, kubelet_port(object)), nullptr);
 }
 
 Result<net::HttpClient*> NodeProxy::make_client(const std::string& node, const std::string& url,
-                                                bool tunnel) {
+                                                net::Dial dial) {
   auto& client = kubelets_[node + " " + url];
   if (!client) {
     net::ClientOptions options;
@@ -113,7 +115,7 @@ Result<net::HttpClient*> NodeProxy::make_client(const std::string& node, const s
     options.server_name = node;  // which its certificate has in any case; its address may be newer than that
     options.ca_pem = ca_pem_;
     options.client_certificate = client_;
-    if (tunnel) options.dial = [this, node] { return tunnels_.connect(node); };
+    options.dial = std::move(dial);
     MK_ASSIGN(client, net::make_http_client(loop_, clock_, std::move(options),
                                             {limits::kNodeResponse, "node " + node}));
   }

@@ -30,6 +30,9 @@ class NodeProxy {
   rt::Task<> accept_tunnel(Call& call);
   // The client for a node's kubelet; lives as long as this.
   Result<net::HttpClient*> kubelet_of(const std::string& node);
+  void set_own_kubelet(std::string node, net::Dial dial) {
+    own_node_ = std::move(node), dial_own_ = std::move(dial);
+  }
 
  private:
   struct Target {
@@ -39,7 +42,7 @@ class NodeProxy {
   };
   Result<Target> target(const Call& call);
   Result<net::HttpClient*> direct_client(const std::string& node);
-  Result<net::HttpClient*> make_client(const std::string& node, const std::string& url, bool tunnel);
+  Result<net::HttpClient*> make_client(const std::string& node, const std::string& url, net::Dial dial);
   rt::Task<bool> reaches(std::string node);
   bool means_endpoint(const RequestInfo& info) const;
   Result<std::string> pod_path(const Call& call, const api::Object& pod) const;
@@ -48,7 +51,8 @@ class NodeProxy {
   rt::Clock& clock_;
   Cacher& cacher_;
   pki::KeyPair client_;
-  std::string ca_pem_;
+  std::string ca_pem_, own_node_;
+  net::Dial dial_own_;
   std::map<std::string, std::unique_ptr<net::HttpClient>> kubelets_;  // by node and the way to it
   EndpointProxy endpoints_;
   NodeTunnels tunnels_;

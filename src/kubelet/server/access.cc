@@ -29,8 +29,7 @@ const api::Gvr kAccessReviews{"authorization.k8s.io", "v1", "subjectaccessreview
 // The API server itself, and those whom it never refuses anything: they are not worth a question, and a node
 // that the API server cannot be reached from still gives it its logs.
 bool always_may(const std::string& name, const std::vector<std::string>& groups) {
-  return name == "kube-apiserver-kubelet-client" ||
-         std::find(groups.begin(), groups.end(), "system:masters") != groups.end();
+  return name == kApiServerName || std::find(groups.begin(), groups.end(), "system:masters") != groups.end();
 }
 
 // Images, where nodes share them: every node runs what the scheduler gives it, so it may have all of them.

@@ -13,6 +13,8 @@
 
 namespace mk::kubelet {
 
+constexpr std::string_view kApiServerName = "kube-apiserver-kubelet-client";
+
 // Who may use the kubelet's API, as Kubernetes' kubelet decides it: certificates of the cluster say who
 // somebody is, of bearer tokens the API server is asked (TokenReview), and so it is whether they may
 // (SubjectAccessReview: the verb of the method on a subresource of this node). Answers are remembered for as

@@ -145,6 +145,13 @@ Result<void> KubeletServer::start() {
   return ok();
 }
 
+Result<UniqueFd> KubeletServer::connect_api_server() {
+  if (!server_) return Error(Reason::kServiceUnavailable, "the kubelet has not started yet");
+  pki::CertificateInfo client;
+  client.common_name = kApiServerName;
+  return server_->connect_in_process(std::move(client));
+}
+
 rt::Task<> KubeletServer::stop() {
   if (server_) co_await server_->stop();
   co_await tasks_.stop();

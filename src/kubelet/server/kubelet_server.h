@@ -21,6 +21,7 @@ class KubeletServer {
   Result<void> set_identity(net::TlsIdentity identity) {
     return server_ ? server_->set_identity(std::move(identity)) : ok();
   }
+  Result<UniqueFd> connect_api_server();
   // Serves the jobs of backups, restores and moves.
   std::function<rt::Task<Result<void>>(std::shared_ptr<net::Exchange>)> serve_volume_job;
   int port() const { return server_ ? server_->port() : 0; }
