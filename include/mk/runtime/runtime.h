@@ -125,6 +125,8 @@ struct ContainerConfig {
   int stop_signal = 15;
   std::string pid_target;      // a running container of the pod whose processes this one sees (its id)
   bool own_processes = false;  // sees no others, though the pod shares them
+  // The container may run before start_container(), which saves a call of the OCI runtime.
+  bool may_start_early = false;
 };
 
 enum class ContainerState { kCreated, kRunning, kExited, kUnknown };

@@ -94,6 +94,9 @@ rt::Task<Result<std::string>> PodWorker::create_with_devices(ContainerConfig con
   const auto found = config.annotations.find(kHostDevicesAnnotation);
   const std::string devices = found == config.annotations.end() ? "" : found->second;
   ContainerRuntime& runtime = *context_.runtime.containers;
+  config.may_start_early =
+      devices.empty() &&
+      (context_.devices == nullptr || context_.devices->given(volumes_.paths().uid, config.name) == nullptr);
   auto created = co_await runtime.create_container(snapshot_->sandbox.id, std::move(config));
   if (devices.empty() || context_.host_devices == nullptr || context_.host_devices->are_attached(devices))
     co_return created;

@@ -285,6 +285,9 @@ rt::Task<Result<std::string>> RuncRuntime::create_container(std::string sandbox_
   std::string flags;
   if (config.stdin) flags += config.stdin_once ? "io" : "i";
   if (config.tty) flags += "t";
+  // Other runtimes need not have the command `run`, and NVIDIA's adds its devices only in `create`.
+  if (config.may_start_early && (sandbox->runtime.ends_with("/runc") || sandbox->runtime.ends_with("/crun")))
+    flags += "r";
   std::vector<std::string> create = {"create",        id,    folder,
                                      config.log_path, flags, settings_.cgroups.oom_file(container->cgroup)};
   auto result = co_await build_bundle(sandbox, container, std::move(config));
@@ -297,7 +300,7 @@ rt::Task<Result<std::string>> RuncRuntime::create_container(std::string sandbox_
       const bool asked = !answer.error().is(Reason::kServiceUnavailable);
       const std::string said = asked ? last_message(folder + "/runc.log") : "";
       result = said.empty() ? answer.error() : start_error(said);
-    } else if (!answer->results.empty()) {
+    } else if (!answer->results.empty() && status.state != ContainerState::kExited) {
       container->pid = static_cast<int>(parse_int(answer->results[0]).value_or(0));
     }
   }

@@ -5,9 +5,9 @@
 //
 //   request: <number> <verb> <arguments...>      answer: <number> "ok"|"err" <results or text...>
 //
-//   create <id> <bundle> <log path> <flags: i stdin, o stdin once, t tty> <oom file>
+//   create <id> <bundle> <log path> <flags: i stdin, o stdin once, t tty, r start it too> <oom file>
 //          -> ok <pid>; on err runc's log is in containers/<id>/runc.log
-//   start <id>                      -> ok
+//   start <id>                      -> ok; it follows the flag r too, which earlier supervisors ignore
 //   kill <id> <signal>              -> ok, also when it has exited
 //   exec <id> <name> <process.json> <console socket or "">   with three descriptors for its stdio
 //          -> ok <pid>; later "exec-exit <code> <signal>" on the same connection, whose end kills the program

@@ -14,7 +14,7 @@
 #include "program/state.h"
 
 void* operator new(size_t size) {
-  void* memory = calloc(1, size);
+  void* memory = malloc(size);
   if (memory == nullptr) _exit(70);
   return memory;
 }
@@ -162,6 +162,7 @@ void created(const Operation& operation, bool good, Message& message) {
   snprintf(path, sizeof path, "containers/%s/pid", container->id);
   container->pid = read_pid(path);
   message.add(container->pid);
+  if (operation.kind == Operation::kRun) container->started = true, container->started_at = now_ns();
   adopt_orphan(container->pid);
 }
 
@@ -184,7 +185,8 @@ void finish_operation(Operation** link, int status) {
   const bool good = WIFEXITED(status) && WEXITSTATUS(status) == 0;
   Message message;
   message.add(operation.request).add(good ? "ok" : "err");
-  if (operation.kind == Operation::kCreate) created(operation, good, message);
+  if (operation.kind == Operation::kCreate || operation.kind == Operation::kRun)
+    created(operation, good, message);
   if (operation.kind == Operation::kStart && good && operation.container != nullptr) {
     operation.container->started = true;
     tell_watchers(*operation.container);
@@ -228,7 +230,7 @@ bool open_console(Container& container, char* path, size_t size) {
 void handle_create(const Request& request) {
   const char* flags = request.field[5];
   if (find(request.field[2]) != nullptr) return answer(request, false, "exists");
-  auto* container = new Container();
+  auto* container = new Container;  // "()" would touch the pages of its buffers
   snprintf(container->id, sizeof container->id, "%s", request.field[2]);
   snprintf(container->oom_file, sizeof container->oom_file, "%s", request.field[6]);
   container->tty = strchr(flags, 't') != nullptr;
@@ -241,17 +243,18 @@ void handle_create(const Request& request) {
   if (getcwd(folder, sizeof folder) == nullptr) return answer(request, false, "getcwd");
   snprintf(pid_file, sizeof pid_file, "%s/containers/%s/pid", folder, container->id);
   snprintf(log_file, sizeof log_file, "%s/containers/%s/runc.log", folder, container->id);
-  const char* arguments[] = {options.runc,  "--root",         options.root, "--log",
-                             log_file,      "--log-format",   "json",       "create",
-                             "--bundle",    request.field[3], "--pid-file", pid_file,
-                             container->id, nullptr,          nullptr,      nullptr};
+  const bool runs = strchr(flags, 'r') != nullptr;
+  const char* arguments[17] = {options.runc, "--root",         options.root, "--log",
+                               log_file,     "--log-format",   "json",       runs ? "run" : "create",
+                               "--bundle",   request.field[3], "--pid-file", pid_file};
+  const char** more = arguments + 12;
+  if (runs) *more++ = "--detach";
+  if (container->tty) *more++ = "--console-socket", *more++ = console;
+  *more = container->id;
   int in[2] = {-1, -1}, out[2] = {-1, -1}, err[2] = {-1, -1};
   if (container->tty) {
     if (!open_console(*container, console, sizeof console))
       return remove_container(container), answer(request, false, "console");
-    arguments[12] = "--console-socket";
-    arguments[13] = console;
-    arguments[14] = container->id;
   } else {
     if (pipe2(out, O_CLOEXEC) != 0 || pipe2(err, O_CLOEXEC) != 0 ||
         (strchr(flags, 'i') != nullptr && pipe2(in, O_CLOEXEC) != 0))
@@ -263,12 +266,13 @@ void handle_create(const Request& request) {
   const pid_t pid = run_runc(arguments, in[0], out[1], err[1]);
   close_fd(in[0]), close_fd(out[1]), close_fd(err[1]);
   if (pid < 0) return remove_container(container), answer(request, false, strerror(errno));
-  add_operation(Operation::kCreate, pid, request, container);
+  add_operation(runs ? Operation::kRun : Operation::kCreate, pid, request, container);
 }
 
 void handle_start(const Request& request) {
   Container* container = find(request.field[2]);
   if (container == nullptr) return answer(request, false, "unknown");
+  if (container->started) return tell_watchers(*container), answer(request, true);
   char log_file[300];
   static char folder[256];
   if (getcwd(folder, sizeof folder) == nullptr) return answer(request, false, "getcwd");

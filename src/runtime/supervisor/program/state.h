@@ -22,7 +22,7 @@ struct Connection {
 
 // A runc that runs, and what follows when it ends.
 struct Operation {
-  enum Kind { kCreate, kStart, kExec } kind;
+  enum Kind { kCreate, kRun, kStart, kExec } kind;
   pid_t runc;
   int connection;  // -1: nobody waits any more
   char request[24];
@@ -75,7 +75,7 @@ void exec_runtime(const char* const* arguments) {
 // --- messages
 
 struct Message {
-  char data[kMessageMax];
+  char data[512];  // the longest message is the event of a container
   size_t size = 0;
   Message& add(const char* text) {
     const size_t length = strlen(text) + 1;
