@@ -26,7 +26,17 @@ class RealClock : public Clock {
   Task<> wait_until(Event& event, MonoTime deadline) override { return event.wait_steady(deadline); }
 };
 
+Task<> notify_after(Task<> task, Event& ended) {
+  co_await std::move(task);
+  ended.notify_all();
+}
+
 }  // namespace
+
+Task<> run_within(Clock& clock, Duration limit, Task<> task) {
+  Event ended;
+  co_await race(notify_after(std::move(task), ended), clock.wait_until(ended, clock.mono() + limit));
+}
 
 Task<> Clock::wait_until(Event& event, MonoTime deadline) {
   co_await race(event.wait(), sleep_until(deadline));

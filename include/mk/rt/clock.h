@@ -59,11 +59,15 @@ Task<> store_into(Task<T> task, std::optional<T>& out) {
   out.emplace(co_await std::move(task));
 }
 
+// Cancels the task when `limit` has passed. It is cheaper than a race() with a sleep, because a task that
+// ends in time causes no exception.
+Task<> run_within(Clock& clock, Duration limit, Task<> task);
+
 // The task's value, or nullopt if `limit` passed first; the task is then cancelled and has ended.
 template <class T>
 Task<std::optional<T>> with_timeout(Clock& clock, Duration limit, Task<T> task) {
   std::optional<T> out;
-  co_await race(store_into(std::move(task), out), clock.sleep_for(limit));
+  co_await run_within(clock, limit, store_into(std::move(task), out));
   co_return out;
 }
 

@@ -199,11 +199,9 @@ rt::Task<ActionResult> run_probe(ActionEnvironment environment, ActionTarget tar
   // The runtime keeps the time of a command, which begins when its process has started.
   if (const auto exec = probe.exec())
     co_return co_await run_exec(environment, std::move(target), exec, timeout, Purpose::kProbe);
-  ActionResult result;
-  const auto winner =
-      co_await rt::race(run_over_network(environment, std::move(target), probe, timeout, result),
-                        environment.clock.sleep_for(timeout));
-  if (winner == 1) co_return ActionResult{kFailure, "timed out"};
+  ActionResult result{kFailure, "timed out"};
+  co_await rt::run_within(environment.clock, timeout,
+                          run_over_network(environment, std::move(target), probe, timeout, result));
   co_return result;
 }
 
