@@ -46,6 +46,7 @@ constexpr auto kFirstSlot = [] {
 struct Span {
   Span *next, **link;  // of the list that holds it; `link` points to the pointer to this span
   std::uint32_t free;
+  bool has_freed;  // since its free pages were last released
   std::array<std::uint64_t, kSpanSize / kStep / 64> used;
 
   void insert(Span*& list) {
@@ -106,6 +107,7 @@ class Spans {
       const std::uint64_t bit = std::uint64_t{1} << number % 64;
       MK_INVARIANT(inside % size == 0 && (span.used[number / 64] & bit) != 0);
       span.used[number / 64] &= ~bit;
+      span.has_freed = true;
       if (span.free++ == 0) span.insert(partial_[size_class]);
       if (span.free < per_span) continue;
       span.unlink();
@@ -113,18 +115,30 @@ class Spans {
     }
   }
 
-  bool release_one() {
+  // Returns the pages without a used block to the kernel. False means that there is no such span.
+  bool release(std::size_t index) {
     const std::lock_guard lock(mutex_);
-    if (empty_ == nullptr) return false;
-    Span& span = *empty_;
-    ::madvise(memory_of(span), kSpanSize, MADV_DONTNEED);
-    span.unlink();
-    span.insert(released_);
+    if (index >= count_) return false;
+    Span& span = spans_[index];
+    if (!std::exchange(span.has_freed, false)) return true;
+    const std::size_t size = kSizes[range.classes[index]], page = ::getpagesize();
+    std::size_t gap = 0;  // the first page after the last used block
+    for (std::size_t number = 0; number < kSpanSize / size; ++number) {
+      if ((span.used[number / 64] >> number % 64 & 1) == 0) continue;
+      release_pages(span, gap, number * size / page * page);
+      gap = ((number + 1) * size + page - 1) / page * page;
+    }
+    release_pages(span, gap, kSpanSize);
+    if (gap == 0) span.unlink(), span.insert(released_);
     return true;
   }
 
  private:
   char* memory_of(const Span& span) const { return range.blocks + (&span - spans_) * kSpanSize; }
+
+  void release_pages(const Span& span, std::size_t begin, std::size_t end) const {
+    if (begin < end) ::madvise(memory_of(span) + begin, end - begin, MADV_DONTNEED);
+  }
 
   bool add_span(std::size_t size_class) {
     Span* span = empty_ != nullptr ? empty_ : released_;
@@ -270,8 +284,7 @@ void trim() {
   if (range.size == 0) return;
   if (range.trims++ == 0) ::madvise(range.blocks, range.size, MADV_NOHUGEPAGE);
   own_cache().flush();
-  while (spans.release_one()) {
-  }
+  for (std::size_t index = 0; spans.release(index);) ++index;
 }
 
 }  // namespace mk::block_pool

@@ -6,8 +6,10 @@
 
 #include <atomic>
 #include <csignal>
+#include <cstring>
 #include <mutex>
 #include <random>
+#include <set>
 #include <thread>
 
 #include "mk/base/block_pool.h"
@@ -75,6 +77,33 @@ TEST_CASE("blocks of all sizes keep their contents while threads hand them to ea
     return_unused_memory();
     CHECK(std::none_of(all.begin(), all.end(), is_resident));
   }
+}
+
+TEST_CASE("a used block keeps only its own pages resident") {
+  REQUIRE(block_pool::reserve(kPoolSize));
+  constexpr std::size_t kSize = 3264;  // Such blocks cross the pages' boundaries.
+  const std::size_t page = ::getpagesize();
+  const auto page_of = [page](const void* byte) { return reinterpret_cast<std::uintptr_t>(byte) / page; };
+  const auto all = take_all(kSize);
+  std::vector<char*> kept;
+  std::set<std::uintptr_t> used_pages;
+  std::mt19937 random(1);
+  for (void* block : all) {
+    char* bytes = static_cast<char*>(std::memset(block, 'x', kSize));
+    if (random() % 5 != 0) continue;
+    kept.push_back(bytes);
+    used_pages.insert({page_of(bytes), page_of(bytes + kSize - 1)});
+  }
+  const std::set<void*> stays(kept.begin(), kept.end());
+  for (void* block : all)
+    if (!stays.contains(block)) block_pool::try_free(block);
+  block_pool::trim();
+  CHECK(std::ranges::all_of(
+      all, [&](void* block) { return is_resident(block) == used_pages.contains(page_of(block)); }));
+  CHECK(std::ranges::all_of(
+      kept, [](char* block) { return std::string_view(block, kSize) == std::string(kSize, 'x'); }));
+  CHECK(std::ranges::all_of(kept, block_pool::try_free));
+  block_pool::trim();
 }
 
 TEST_CASE("the pool leaves large and foreign blocks to malloc, and aborts on a double free") {

@@ -3,9 +3,9 @@
 #include <cstddef>
 #include <cstdint>
 
-// A server's allocator for C++ objects of up to 4 KiB. Its threads build and destroy parsed JSON all the
-// time, and would spend half of their time in glibc's malloc and its lock. bench/README.md compares the
-// libraries that could do this job.
+// The allocator of servers and of the gateway for C++ objects of up to 4 KiB. A server's threads build and
+// destroy parsed JSON all the time, and would spend half of their time in glibc's malloc and its lock.
+// bench/README.md compares the libraries that could do this job.
 namespace mk::block_pool {
 
 // Reserves address space for so many bytes of blocks. Call it before other threads allocate. Without it, or

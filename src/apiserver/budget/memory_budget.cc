@@ -72,7 +72,8 @@ Error MemoryBudget::refuse(std::string_view what) {
   return error;
 }
 
-// The kernel cannot tell how much of the heap is free, so a process that has grown releases once a minute.
+// The kernel cannot tell how much of the heap is free, so a process releases once a minute, or sooner if it
+// has grown.
 void MemoryBudget::release_after_peak() {
   if (!meter_) return;
   const std::size_t now = used(), slack = mebibytes(4);
@@ -81,9 +82,8 @@ void MemoryBudget::release_after_peak() {
     kLog.warn("requests were refused for lack of memory", "count", refused - refused_logged_, "used_mib",
               now >> 20, "limit_mib", limit_ >> 20);
   refused_logged_ = refused;
-  lowest_ = std::min(lowest_, now);
   const bool grew = now > after_release_ + std::max(slack, after_release_ / 8);
-  if (!grew && (++rounds_ % 6 != 0 || now < lowest_ + slack)) return;
+  if (!grew && ++rounds_ % 6 != 0) return;
   meter_->release();
   after_release_ = used();
 }

@@ -47,7 +47,7 @@ class MemoryBudget {
   std::shared_ptr<MemoryMeter> meter_;
   std::function<std::size_t()> objects_;
   std::size_t objects_when_full_ = 0;  // 0: the process is below the first threshold
-  std::size_t lowest_ = SIZE_MAX, after_release_ = 0, rounds_ = 0;
+  std::size_t after_release_ = 0, rounds_ = 0;
   std::uint64_t refused_ = 0, refused_logged_ = 0;
 };
 

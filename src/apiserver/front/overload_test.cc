@@ -188,8 +188,12 @@ TEST_CASE("memory is released after a peak, and a fragmented heap accepts object
   std::size_t objects = 1000;
   budget.count_objects_with([&] { return objects; });
   meter->live = 20 << 20;
-  for (int i = 0; i < 20; ++i) budget.release_after_peak();
-  CHECK(meter->releases == 1);
+  budget.release_after_peak();
+  // The process does not shrink by itself when its first objects go, such as the history of a start.
+  meter->live = 17 << 20, meter->freed = 3 << 20;
+  for (int i = 0; i < 6; ++i) budget.release_after_peak();
+  CHECK(meter->freed == 0);
+  CHECK(meter->releases == 2);
   meter->freed = 30 << 20;
   budget.release_after_peak();
   CHECK(meter->freed == 0);

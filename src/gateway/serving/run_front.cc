@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <map>
 
+#include "mk/base/block_pool.h"
 #include "mk/base/fault.h"
 #include "mk/base/heap.h"
 #include "mk/base/log.h"
@@ -294,6 +295,7 @@ class Answering {
 }  // namespace
 
 void run_front(const std::string& bind_address) {
+  block_pool::reserve(kGatewaySandbox.memory_bytes / 4);
   Answering answering(bind_address, rt::inherited_descriptors(kGatewaySandbox));
   const auto listening = answering.prepare();
   const std::string status = listening.ok() ? "" : listening.error().message();
