@@ -6,17 +6,17 @@
 
 namespace mk::gateway {
 
-void FindingReporter::record(const Finding& finding) {
+void FindingReporter::record(const Diagnostic& finding) {
   if (finding.about) recorder_.warning(finding.about, event_reason(finding), finding.message);
 }
 
-void FindingReporter::replace(Source source, std::vector<Finding> findings) {
-  std::map<std::string, Finding> current;
-  for (Finding& each : findings) {
+void FindingReporter::replace(Source source, std::vector<Diagnostic> findings) {
+  std::map<std::string, Diagnostic> current;
+  for (Diagnostic& each : findings) {
     std::string key = std::string(each.about ? each.about.uid() : "") + each.message;
     if (!present_[source].contains(key) && !current.contains(key)) {
       record(each);
-      if (source == Source::kTable && (!each.about || each.kind == Finding::Kind::kRefused))
+      if (source == Source::kTable && (!each.about || each.kind == Diagnostic::Kind::kRefused))
         Log("gateway").warn("an object uses a feature that the gateway cannot apply", "object",
                             each.about ? each.about.key().str() : kSettingsName, "why", each.message);
     }
@@ -28,12 +28,12 @@ void FindingReporter::replace(Source source, std::vector<Finding> findings) {
 void FindingReporter::repeat_refusals() {
   for (const auto& [source, findings] : present_)
     for (const auto& [key, finding] : findings)
-      if (finding.kind == Finding::Kind::kRefused) record(finding);
+      if (finding.kind == Diagnostic::Kind::kRefused) record(finding);
 }
 
 // The findings of the node go first, so that the bounds of the list do not hide them.
 std::string FindingReporter::list() const {
-  std::vector<Finding> all;
+  std::vector<Diagnostic> all;
   for (auto at = present_.rbegin(); at != present_.rend(); ++at)
     for (const auto& [key, finding] : at->second) all.push_back(finding);
   return write_finding_list(all);

@@ -16,15 +16,15 @@ class FindingReporter {
 
   explicit FindingReporter(client::EventRecorder& recorder) : recorder_(recorder) {}
 
-  void replace(Source source, std::vector<Finding> findings);
+  void replace(Source source, std::vector<Diagnostic> findings);
   void repeat_refusals();    // events last only an hour
   std::string list() const;  // see finding_list.h
 
  private:
-  void record(const Finding& finding);
+  void record(const Diagnostic& finding);
 
   client::EventRecorder& recorder_;
-  std::map<Source, std::map<std::string, Finding>> present_;  // by UID and message
+  std::map<Source, std::map<std::string, Diagnostic>> present_;  // by UID and message
 };
 
 }  // namespace mk::gateway

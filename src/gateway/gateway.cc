@@ -169,8 +169,8 @@ class GatewayImpl final : public Gateway {
   rt::Task<Result<void>> prepare_for(bool has_gateways);
   rt::Task<bool> publish(bool has_routes, std::vector<Object> ingresses,
                          std::vector<OwnAddress> own_addresses);
-  rt::Task<std::vector<Finding>> find_problems();
-  std::vector<Finding> class_findings() const;
+  rt::Task<std::vector<Diagnostic>> find_problems();
+  std::vector<Diagnostic> class_findings() const;
   rt::Task<> look_again();
   rt::Task<> wait_for_news();
   rt::Task<> make(api::Gvr resource, std::function<Object()> wanted, rt::Duration delay = {});
@@ -182,7 +182,7 @@ class GatewayImpl final : public Gateway {
   void bind(Table& table);
   rt::Task<Result<void>> lead(Table table);
   ObjectsByKind judge(std::vector<Object> gateways, const World& world, Table& table,
-                      std::vector<Finding>& findings);
+                      std::vector<Diagnostic>& findings);
   rt::Task<> until_due(rt::Duration retry);
   rt::Task<> wait_for(rt::Duration retry);  // 0: for ever
   rt::Task<> wait_for_gateway_api();
@@ -217,7 +217,7 @@ class GatewayImpl final : public Gateway {
   std::string machine_roots_;
   rt::MonoTime machine_roots_read_;
   std::vector<Binding> bindings_;
-  std::vector<Finding> local_findings_;
+  std::vector<Diagnostic> local_findings_;
   std::set<int> taken_;  // the listeners whose configured port could not be bound
   RetriedWork serving_{"gateway", "GatewayFailed", "cannot serve Ingresses and Gateways"};
   RetriedWork publishing_{"gateway", "GatewayFailed", "cannot write the gateway's Service or its endpoints"};
@@ -376,7 +376,7 @@ rt::Task<> GatewayImpl::follow() {
     dependencies_ = Dependencies();
     registration_.refresh(services_->get(kOwnService), slices_->by_index(kByService, kOwnService.str()));
     const std::set<int> taken = taken_;
-    std::vector<Finding> findings;
+    std::vector<Diagnostic> findings;
     ObjectsByKind judged = judge(std::move(gateways), world, table, findings);
     const bool is_open = led.ok() && front_.is_running();
     if (is_open && !co_await sources_.add_to(table, ingresses, classes_->all(), world, facts(), findings)) {
@@ -410,10 +410,10 @@ rt::Task<Result<void>> GatewayImpl::prepare_for(bool has_gateways) {
   co_return co_await open_front();
 }
 
-rt::Task<std::vector<Finding>> GatewayImpl::find_problems() {
-  if (!front_.is_running()) co_return std::vector<Finding>();
+rt::Task<std::vector<Diagnostic>> GatewayImpl::find_problems() {
+  if (!front_.is_running()) co_return std::vector<Diagnostic>();
   const auto problems = co_await front_.problems();
-  if (!problems.ok()) co_return std::vector<Finding>();  // the next table shows whether the process works
+  if (!problems.ok()) co_return std::vector<Diagnostic>();  // the next table shows whether the process works
   co_return problem_findings(*problems, options_.node_name,
                              [this](std::string_view kind, const api::Key& key) {
                                if (kind == "ingress") return ingresses_->get(key);
@@ -424,13 +424,13 @@ rt::Task<std::vector<Finding>> GatewayImpl::find_problems() {
 }
 
 // Many charts name the class nginx, whether or not the cluster has that controller.
-std::vector<Finding> GatewayImpl::class_findings() const {
-  std::vector<Finding> out;
+std::vector<Diagnostic> GatewayImpl::class_findings() const {
+  std::vector<Diagnostic> out;
   if (sources_.own_settings().serves_nginx || classes_->get(api::Key("", "nginx"))) return out;
   for (const Object& each : ingresses_->all())
     if (class_of(each) == "nginx" && networkingv1::Ingress(each).status().load_balancer().ingress().empty())
       out.push_back(
-          {each, Finding::Kind::kIgnored,
+          {each, Diagnostic::Kind::kIgnored,
            "The IngressClass nginx does not exist. mk's gateway serves this class only with the setting "
            "nginx-class of the ConfigMap kube-system/mk-gateway",
            kNotServed});
@@ -440,12 +440,12 @@ std::vector<Finding> GatewayImpl::class_findings() const {
 rt::Task<bool> GatewayImpl::publish(bool has_routes, std::vector<Object> ingresses,
                                     std::vector<OwnAddress> own_addresses) {
   const std::vector<Binding> bindings = front_.is_running() ? bindings_ : std::vector<Binding>();
-  std::vector<Finding> findings;
+  std::vector<Diagnostic> findings;
   if (knows_gateway_api_) findings = co_await gateway_services_->write(std::move(own_addresses), bindings);
   const bool has_failures = !findings.empty() || (!bindings.empty() && !taken_.empty());
   if (has_failures && !std::exchange(looks_again_, true))
     group_.spawn("retry the gateway's ports", look_again());
-  const std::vector<Finding> problems = co_await find_problems();
+  const std::vector<Diagnostic> problems = co_await find_problems();
   for (const auto& more : {port_findings(bindings, options_.node_name, registration_.service(), ingresses),
                            problems, class_findings(), local_findings_})
     findings.insert(findings.end(), more.begin(), more.end());
@@ -511,7 +511,7 @@ rt::Task<Result<void>> GatewayImpl::tell_front(FrontMessage kind, std::string li
 }
 
 ObjectsByKind GatewayImpl::judge(std::vector<Object> gateways, const World& world, Table& table,
-                                 std::vector<Finding>& findings) {
+                                 std::vector<Diagnostic>& findings) {
   if (!knows_gateway_api_) return {};
   GatewayWorld all{world, {}, {}, {}, {}};
   for (const auto& [kind, informer] : gateway_api_) all.objects[kind] = informer->all();

@@ -66,8 +66,8 @@ rt::Task<Result<void>> GatewayServices::write_service(OwnAddress wanted, std::ve
   co_return ok();
 }
 
-rt::Task<std::vector<Finding>> GatewayServices::write(std::vector<OwnAddress> wanted,
-                                                      std::vector<Binding> bindings) {
+rt::Task<std::vector<Diagnostic>> GatewayServices::write(std::vector<OwnAddress> wanted,
+                                                         std::vector<Binding> bindings) {
   const std::vector<api::Object> present = services_.by_index(kOfGateways, "");
   for (const api::Object& service : present) {
     const auto is_wanted = [&service](const OwnAddress& each) {
@@ -82,11 +82,11 @@ rt::Task<std::vector<Finding>> GatewayServices::write(std::vector<OwnAddress> wa
       Log("gateway").warn("cannot delete the Service of a Gateway", "service", service.key().str(), "error",
                           removed.error().message());
   }
-  std::vector<Finding> out;
+  std::vector<Diagnostic> out;
   for (const OwnAddress& each : wanted) {
     const auto written = co_await write_service(each, bindings);
     if (!written.ok())
-      out.push_back({each.gateway, Finding::Kind::kBroken,
+      out.push_back({each.gateway, Diagnostic::Kind::kBroken,
                      "The gateway cannot write the Service for this Gateway's address, or its endpoints: " +
                          written.error().message(),
                      "NotServed"});

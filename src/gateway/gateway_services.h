@@ -18,7 +18,7 @@ class GatewayServices {
 
   // Deletes the Services of all other Gateways. Returns a finding for each Gateway whose objects could not
   // be written.
-  rt::Task<std::vector<Finding>> write(std::vector<OwnAddress> wanted, std::vector<Binding> bindings);
+  rt::Task<std::vector<Diagnostic>> write(std::vector<OwnAddress> wanted, std::vector<Binding> bindings);
 
  private:
   rt::Task<Result<void>> write_service(OwnAddress wanted, std::vector<Binding> bindings);

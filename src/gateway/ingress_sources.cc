@@ -148,7 +148,7 @@ rt::Task<> IngressSources::prepare() {
 }
 
 Settings IngressSources::own_settings() const {
-  std::vector<Finding> unused;
+  std::vector<Diagnostic> unused;
   return read_settings(
       sources_.at("ConfigMap").informer->get({kSystemNamespace, kSettingsName}), {},
       [](const api::Key&) { return api::Object(); }, unused);
@@ -168,7 +168,7 @@ api::Object IngressSources::find_route(std::string_view kind, const api::Key& ke
 }
 
 Environment IngressSources::environment(const api::Objects& classes, const ClusterFacts& facts,
-                                        std::vector<Finding>& findings) {
+                                        std::vector<Diagnostic>& findings) {
   Environment out;
   const api::Object chart = sources_.at("HelmChartConfig").informer->get({kSystemNamespace, "traefik"});
   const auto find_secret = [this](const api::Key& key) {
@@ -186,7 +186,7 @@ Environment IngressSources::environment(const api::Objects& classes, const Clust
   out.acme_certificates = sources_.at("Secret").informer->all();
   out.dns_failures = issuer_.dns_failures();
   if (out.settings.acme.dns.is_on() && options_.orders_certificates && !has_lego()) {
-    findings.push_back({out.settings.dns_source, Finding::Kind::kBroken,
+    findings.push_back({out.settings.dns_source, Diagnostic::Kind::kBroken,
                         kNeedsLego + ("; install it on " + options_.node_name), kCertificateFailed});
     if (!std::exchange(awaits_lego_, true)) group_.spawn("await lego", await_lego());
   }
@@ -196,7 +196,7 @@ Environment IngressSources::environment(const api::Objects& classes, const Clust
 }
 
 rt::Task<bool> IngressSources::add_to(Table& table, std::vector<api::Object> ingresses, api::Objects classes,
-                                      World world, ClusterFacts facts, std::vector<Finding> findings) {
+                                      World world, ClusterFacts facts, std::vector<Diagnostic> findings) {
   world.secret = [this, of_type_tls = world.secret](const api::Key& key) {
     const api::Object found = of_type_tls(key);
     return found ? found : lookups_.get(api::resources::kSecrets, key);
@@ -221,15 +221,15 @@ rt::Task<bool> IngressSources::add_to(Table& table, std::vector<api::Object> ing
 }
 
 // `mk doctor` judges these routes itself, because it also sees whether Traefik has pods.
-std::vector<Finding> IngressSources::routes_of_unknown_classes(const api::Objects& classes) const {
-  std::vector<Finding> out;
+std::vector<Diagnostic> IngressSources::routes_of_unknown_classes(const api::Objects& classes) const {
+  std::vector<Diagnostic> out;
   if (runs_traefik(classes)) return out;
   std::set<std::string, std::less<>> installed;
   for (const api::Object& each : classes) installed.emplace(each.name());
   for (const char* kind : kTraefikRouteKinds)
     for (const api::Object& each : sources_.at(kind).informer->all())
       if (!each.deleting() && !is_our_traefik_object(each, classes) && !installed.contains(class_of(each)))
-        out.push_back({each, Finding::Kind::kIgnored,
+        out.push_back({each, Diagnostic::Kind::kIgnored,
                        "mk's gateway does not serve this route, because its class is neither mk nor traefik. "
                        "The cluster has no IngressClass of that name or of Traefik",
                        "NotServed"});

@@ -38,7 +38,7 @@ class IngressSources {
   // False: the table is incomplete, because something was looked up for the first time, and has to be made
   // again. Only then does this function suspend.
   rt::Task<bool> add_to(Table& table, std::vector<api::Object> ingresses, api::Objects classes, World world,
-                        ClusterFacts facts, std::vector<Finding> findings);
+                        ClusterFacts facts, std::vector<Diagnostic> findings);
   void rest(const api::Objects& classes);  // there is nothing to serve
   FindingReporter& reporter() { return reporter_; }
   api::Object find_route(std::string_view kind,
@@ -56,11 +56,11 @@ class IngressSources {
   rt::Task<> define_kinds();
   bool knows_sources() const;
   rt::Task<> await_sources();
-  std::vector<Finding> routes_of_unknown_classes(const api::Objects& classes) const;
+  std::vector<Diagnostic> routes_of_unknown_classes(const api::Objects& classes) const;
   rt::Task<> await_lego();
   rt::Task<> repeat_warnings();
   Environment environment(const api::Objects& classes, const ClusterFacts& facts,
-                          std::vector<Finding>& findings);
+                          std::vector<Diagnostic>& findings);
 
   rt::Clock& clock_;
   rt::Random& random_;

@@ -31,7 +31,7 @@ api::LocalNameMap services_of_local_hosts(const Table& table) {
 }  // namespace
 
 std::string describe_local_hosts(const Table& table, const api::Objects& all_services,
-                                 std::vector<Finding>& findings) {
+                                 std::vector<Diagnostic>& findings) {
   api::LocalNameMap services = services_of_local_hosts(table), out;
   const auto first_of = [&table](const std::string& host) {
     const auto found = table.first_claims.find(host);
@@ -54,7 +54,7 @@ std::string describe_local_hosts(const Table& table, const api::Objects& all_ser
       out[host] = services[host];
     else if (const api::Object first = first_of(host); first && told.emplace(first.ns()).second)
       findings.push_back(
-          {first, Finding::Kind::kIgnored,
+          {first, Diagnostic::Kind::kIgnored,
            "The name " + host +
                " is not announced, because a namespace may have 32 local names and a cluster 256",
            "LimitExceeded"});

@@ -11,6 +11,6 @@ namespace mk::gateway {
 
 // Returns the text of kLocalNamesAnnotation. The names that Services ask for count for their namespaces.
 std::string describe_local_hosts(const Table& table, const api::Objects& all_services,
-                                 std::vector<Finding>& findings);
+                                 std::vector<Diagnostic>& findings);
 
 }  // namespace mk::gateway

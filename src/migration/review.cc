@@ -110,7 +110,7 @@ void ObjectReview::report_gateway(Remarks& out) const {
   out.notes.insert(out.notes.end(), about_traefik_.notes.begin(), about_traefik_.notes.end());
   out.losses.insert(out.losses.end(), about_traefik_.losses.begin(), about_traefik_.losses.end());
   for (const auto& finding : gateway::review(for_gateway_))
-    (finding.kind == gateway::Finding::Kind::kRefused ? out.losses : out.notes)
+    (finding.kind == gateway::Diagnostic::Kind::kRefused ? out.losses : out.notes)
         .push_back(std::string(finding.about.kind()) + " " + finding.about.key().str() + ": " +
                    finding.message);
   if (inherited_class()) out.notes.emplace_back("IngressClass mk: it is the default class, as traefik was");

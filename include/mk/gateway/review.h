@@ -9,7 +9,8 @@
 // What the gateway cannot do for Ingresses and Traefik's objects.
 namespace mk::gateway {
 
-struct Finding {
+// A result of the translation of one object. It becomes an event, and `mk doctor` makes a finding of it.
+struct Diagnostic {
   enum class Kind {
     kRefused,    // a protection cannot be enforced, or the object is not served at all
     kIgnored,    // the object is served without a feature
@@ -27,7 +28,7 @@ bool is_reviewed(std::string_view qualified_resource);
 
 // Tells what the gateway would report in a cluster that has these objects and no other Ingress controller.
 // Each object must have its `kind`.
-std::vector<Finding> review(const std::vector<api::Object>& objects);
+std::vector<Diagnostic> review(const std::vector<api::Object>& objects);
 
 // Whether Traefik's HelmChartConfig is among the objects, and its values name a certificate resolver.
 bool names_certificate_resolver(const std::vector<api::Object>& objects);

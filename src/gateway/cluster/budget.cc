@@ -85,7 +85,7 @@ Budget::Budget(const World& world, std::size_t namespaces, std::size_t total)
   };
 }
 
-std::optional<Finding> Budget::run(const api::Object& object, const std::function<void()>& translate) {
+std::optional<Diagnostic> Budget::run(const api::Object& object, const std::function<void()>& translate) {
   namespace_ = std::string(object.ns());
   object_bytes_ = 0;
   const std::string kind(object.kind());
@@ -93,11 +93,12 @@ std::optional<Finding> Budget::run(const api::Object& object, const std::functio
   namespace_.reset();
   const std::string bound = std::exchange(exceeded_, ""), start = "This " + kind + " is not served";
   if (!done.ok())
-    return Finding{object, Finding::Kind::kRefused, start + ": " + done.error().message(), "InternalError"};
+    return Diagnostic{object, Diagnostic::Kind::kRefused, start + ": " + done.error().message(),
+                      "InternalError"};
   if (bound.empty()) return std::nullopt;
-  return Finding{object, Finding::Kind::kRefused,
-                 start + ", because " + bound + ". Use fewer or smaller paths, expressions and Secrets",
-                 "LimitExceeded"};
+  return Diagnostic{object, Diagnostic::Kind::kRefused,
+                    start + ", because " + bound + ". Use fewer or smaller paths, expressions and Secrets",
+                    "LimitExceeded"};
 }
 
 bool Budget::keep(std::size_t bytes) {

@@ -35,7 +35,7 @@ class Budget {
 
   // Runs `translate` as a unit of work, and charges `object` for it. A finding means that the translation
   // has failed or is incomplete, and that the caller must discard its routes.
-  std::optional<Finding> run(const api::Object& object, const std::function<void()>& translate);
+  std::optional<Diagnostic> run(const api::Object& object, const std::function<void()>& translate);
 
   // These return false once the running object is beyond a bound. Outside run() they charge nothing.
   bool keep(std::size_t bytes);                                     // that stay in the table

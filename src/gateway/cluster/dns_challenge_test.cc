@@ -24,10 +24,10 @@ struct Read {
     };
     api::Json chart = api::JsonObject();
     api::set(chart, "spec.valuesContent", api::text(values));
-    std::vector<Finding> findings;
+    std::vector<Diagnostic> findings;
     acme =
         read_settings(object("{data: {" + data + "}}"), api::Object(std::move(chart)), find, findings).acme;
-    for (const Finding& each : findings) said += each.message + "\n";
+    for (const Diagnostic& each : findings) said += each.message + "\n";
   }
 
   AcmeSettings acme;

@@ -12,25 +12,25 @@ constexpr std::size_t kListedMax = 64, kListedOfNamespace = 8, kListedMessageMax
 
 }  // namespace
 
-const char* event_reason(const Finding& finding) {
+const char* event_reason(const Diagnostic& finding) {
   if (finding.reason != nullptr) return finding.reason;
   switch (finding.kind) {
-    case Finding::Kind::kRefused:
+    case Diagnostic::Kind::kRefused:
       return "ProtectionNotEnforced";
-    case Finding::Kind::kBroken:
+    case Diagnostic::Kind::kBroken:
       return "BrokenReference";
-    case Finding::Kind::kTolerated:
+    case Diagnostic::Kind::kTolerated:
       return "IsolationNotEnforced";
-    case Finding::Kind::kIgnored:
+    case Diagnostic::Kind::kIgnored:
       break;
   }
   return finding.about && finding.about.kind() == "Ingress" ? "AnnotationIgnored" : "SettingIgnored";
 }
 
-std::string write_finding_list(const std::vector<Finding>& findings) {
+std::string write_finding_list(const std::vector<Diagnostic>& findings) {
   std::map<std::string_view, std::size_t> counts;
   api::JsonArray out;
-  const auto add = [&](const Finding& each) {
+  const auto add = [&](const Diagnostic& each) {
     if (!each.about || out.size() == kListedMax || ++counts[each.about.ns()] > kListedOfNamespace) return;
     out.push_back(api::JsonObject{{"kind", api::text(each.about.kind())},
                                   {"namespace", api::text(each.about.ns())},
@@ -38,10 +38,10 @@ std::string write_finding_list(const std::vector<Finding>& findings) {
                                   {"reason", event_reason(each)},
                                   {"message", api::text(utf8_head(each.message, kListedMessageMax))}});
   };
-  for (const Finding& each : findings)
-    if (each.kind != Finding::Kind::kIgnored) add(each);
-  for (const Finding& each : findings)
-    if (each.kind == Finding::Kind::kIgnored && each.reason == nullptr) add(each);
+  for (const Diagnostic& each : findings)
+    if (each.kind != Diagnostic::Kind::kIgnored) add(each);
+  for (const Diagnostic& each : findings)
+    if (each.kind == Diagnostic::Kind::kIgnored && each.reason == nullptr) add(each);
   return out.empty() ? "" : api::to_json(out);
 }
 

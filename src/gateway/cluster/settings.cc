@@ -126,20 +126,20 @@ Result<void> apply_setting(const std::string& name, const std::string& value, Se
 
 // A mistake in a setting of DNS-01 stops its orders, because they would count against the rate limits.
 void apply_dns_setting(const api::Object& source, const std::string& name, const std::string& value,
-                       const SecretLookup& find_secret, Settings& out, std::vector<Finding>& findings) {
+                       const SecretLookup& find_secret, Settings& out, std::vector<Diagnostic>& findings) {
   if (name == "acme-dns-provider") out.dns_source = source;
   const auto applied = apply_dns_setting(name, value, find_secret, out.acme.dns);
   if (applied.ok()) return;
   out.acme.dns.is_usable = false;
-  findings.push_back({source, Finding::Kind::kRefused,
+  findings.push_back({source, Diagnostic::Kind::kRefused,
                       kNoDnsOrders + ("the setting " + name) + " is unusable: " + applied.error().message(),
                       kCertificateFailed});
 }
 
 void read_chart_resolver(const api::Object& config, const api::Json& tree, const SecretLookup& find_secret,
-                         ChartValues& values, DnsChallenge& out, std::vector<Finding>& findings) {
+                         ChartValues& values, DnsChallenge& out, std::vector<Diagnostic>& findings) {
   if (std::string choice = choose_dns_resolver(values, out); !choice.empty())
-    findings.push_back({config, Finding::Kind::kRefused, std::move(choice), "SettingIgnored"});
+    findings.push_back({config, Diagnostic::Kind::kRefused, std::move(choice), "SettingIgnored"});
   std::erase_if(values, [](const auto& each) {
     return each.first.starts_with("env.") || each.first.starts_with("envfrom.");
   });
@@ -147,18 +147,18 @@ void read_chart_resolver(const api::Object& config, const api::Json& tree, const
   out.is_usable = unused.ok();
   if (!unused.ok())
     findings.push_back(
-        {config, Finding::Kind::kRefused, kNoDnsOrders + unused.error().message(), kCertificateFailed});
+        {config, Diagnostic::Kind::kRefused, kNoDnsOrders + unused.error().message(), kCertificateFailed});
   else if (!unused->empty())
-    findings.push_back({config, Finding::Kind::kIgnored,
+    findings.push_back({config, Diagnostic::Kind::kIgnored,
                         "mk's gateway does not give lego these variables: " + join(*unused, ", ")});
 }
 
 void read_chart_config(const api::Object& config, const SecretLookup& find_secret, bool reads_dns,
-                       Settings& out, std::vector<Finding>& findings) {
+                       Settings& out, std::vector<Diagnostic>& findings) {
   const MergedValues merged = merge_chart_values(config, find_secret);
   out.lacks_chart_values = !merged.unreadable.empty();
   if (out.lacks_chart_values)
-    findings.push_back({config, Finding::Kind::kRefused,
+    findings.push_back({config, Diagnostic::Kind::kRefused,
                         "Ingresses and IngressRoutes answer 403, because mk's gateway cannot read " +
                             join(merged.unreadable, "; ")});
   ChartValues values;
@@ -168,7 +168,7 @@ void read_chart_config(const api::Object& config, const SecretLookup& find_secre
                           return each.first.ends_with(".dnschallenge.provider");
                         });
   if (uses_dns) read_chart_resolver(config, merged.values, find_secret, values, out.acme.dns, findings);
-  std::map<Finding::Kind, std::vector<std::string>> unused;
+  std::map<Diagnostic::Kind, std::vector<std::string>> unused;
   std::vector<std::shared_ptr<const re2::RE2>> patterns;
   for (const ChartValue& row : kChartValues)
     patterns.push_back(make_pattern("^(?:" + std::string(row.path) + ")$"));
@@ -187,7 +187,8 @@ void read_chart_config(const api::Object& config, const SecretLookup& find_secre
     if (found == patterns.end() ||
         (!uses_dns &&
          std::string_view(kChartValues[found - patterns.begin()].setting).starts_with("acme-dns-"))) {
-      auto& list = unused[matches_part(*protects, path) ? Finding::Kind::kRefused : Finding::Kind::kIgnored];
+      auto& list =
+          unused[matches_part(*protects, path) ? Diagnostic::Kind::kRefused : Diagnostic::Kind::kIgnored];
       if (list.empty() || list.back() != path) list.push_back(path);
       continue;
     }
@@ -204,7 +205,7 @@ void read_chart_config(const api::Object& config, const SecretLookup& find_secre
     if (name.starts_with("acme-dns-"))
       apply_dns_setting(config, name, value, find_secret, out, findings);
     else if (const auto applied = apply_setting(name, value, out); !applied.ok())
-      findings.push_back({config, Finding::Kind::kIgnored,
+      findings.push_back({config, Diagnostic::Kind::kIgnored,
                           "mk's gateway ignores the value for " + name + ": " + applied.error().message()});
   out.acme.needs_resolver = !resolves_all;
   for (const auto& [kind, paths] : unused) {
@@ -238,7 +239,8 @@ Enforcement Settings::ranking() const {
 }
 
 Settings read_settings(const api::Object& config_map, const api::Object& chart_config,
-                       const SecretLookup& find_secret, std::vector<Finding>& findings, Settings defaults) {
+                       const SecretLookup& find_secret, std::vector<Diagnostic>& findings,
+                       Settings defaults) {
   Settings out = std::move(defaults);
   out.options.metrics_clients = ip_ranges("127.0.0.0/8,::1/128");
   // A ConfigMap that configures ACME also chooses the challenge.
@@ -249,7 +251,7 @@ Settings read_settings(const api::Object& config_map, const api::Object& chart_c
   if (data.contains("acme-dns-provider")) {
     if (!out.acme.email.empty() || out.acme.server != AcmeSettings().server)
       findings.push_back(
-          {chart_config, Finding::Kind::kIgnored,
+          {chart_config, Diagnostic::Kind::kIgnored,
            "mk's gateway does not use the chart's certificate resolvers, because the ConfigMap "
            "kube-system/mk-gateway has acme-dns-provider"});
     out.acme = {};
@@ -260,12 +262,12 @@ Settings read_settings(const api::Object& config_map, const api::Object& chart_c
       apply_dns_setting(config_map, name, std::string(trim(value)), find_secret, out, findings);
       if (!out.acme.dns.is_on() && !data.contains("acme-dns-provider"))
         findings.push_back(
-            {config_map, Finding::Kind::kIgnored, "The setting " + name + " needs acme-dns-provider"});
+            {config_map, Diagnostic::Kind::kIgnored, "The setting " + name + " needs acme-dns-provider"});
       continue;
     }
     const auto applied = apply_setting(name, std::string(trim(value)), out);
     if (!applied.ok())
-      findings.push_back({config_map, Finding::Kind::kIgnored,
+      findings.push_back({config_map, Diagnostic::Kind::kIgnored,
                           "mk's gateway cannot use the setting " + name + ": " + applied.error().message()});
   }
   out.acme.dns.limits_tenants = data.contains("acme-dns-provider") && data.contains("acme-dns-domains");

@@ -60,7 +60,7 @@ struct Settings {
 // Reads k3s' HelmChartConfig for Traefik, and then the ConfigMap, whose keys take precedence. Either object
 // may be empty.
 Settings read_settings(const api::Object& config_map, const api::Object& chart_config,
-                       const SecretLookup& find_secret, std::vector<Finding>& findings,
+                       const SecretLookup& find_secret, std::vector<Diagnostic>& findings,
                        Settings defaults = {});
 
 }  // namespace mk::gateway

@@ -94,7 +94,7 @@ struct Cluster {
 
   World world;
   Table table;
-  std::vector<Finding> findings;
+  std::vector<Diagnostic> findings;
   std::vector<int> asked_ports;
 };
 

@@ -10,7 +10,7 @@ constexpr std::string_view kQuietReasons[] = {"Pending", "Invalid", "ListenersNo
                                               "InternalError"};
 
 void add_false_conditions(const api::Object& about, const api::Json& part, const std::string& subject,
-                          std::vector<Finding>& out) {
+                          std::vector<Diagnostic>& out) {
   for (const api::Json& each : api::list(part, "conditions")) {
     const std::string_view type = api::str(each, "type"), reason = api::str(each, "reason");
     const std::string message(api::str(each, "message"));
@@ -18,17 +18,17 @@ void add_false_conditions(const api::Object& about, const api::Json& part, const
         std::ranges::count(kQuietReasons, reason) > 0 && (type != "Accepted" || reason != "Invalid");
     if (api::str(each, "status") != "False" || message.empty() || is_quiet) continue;
     if (type == "ResolvedRefs") {
-      out.push_back({about, Finding::Kind::kBroken, subject + " has a broken reference: " + message});
+      out.push_back({about, Diagnostic::Kind::kBroken, subject + " has a broken reference: " + message});
     } else if (type == "Accepted" || (type == "Programmed" && about.kind() == "Gateway")) {
-      out.push_back({about, Finding::Kind::kBroken, subject + " is not served: " + message, "NotServed"});
+      out.push_back({about, Diagnostic::Kind::kBroken, subject + " is not served: " + message, "NotServed"});
     }
   }
 }
 
 }  // namespace
 
-std::vector<Finding> condition_findings(const ObjectsByKind& judged) {
-  std::vector<Finding> out;
+std::vector<Diagnostic> condition_findings(const ObjectsByKind& judged) {
+  std::vector<Diagnostic> out;
   for (const auto& [kind, objects] : judged) {
     for (const api::Object& object : objects) {
       const api::Json* status = api::find(object.json(), "status");

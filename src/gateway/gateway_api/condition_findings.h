@@ -7,6 +7,6 @@
 namespace mk::gateway {
 
 // The conditions of add_gateways() that keep an object from being served, as findings. Pure.
-std::vector<Finding> condition_findings(const ObjectsByKind& judged);
+std::vector<Diagnostic> condition_findings(const ObjectsByKind& judged);
 
 }  // namespace mk::gateway

@@ -151,7 +151,7 @@ Fault GatewayWorld::run(const Object& object, const std::function<void()>& trans
   return {failure->reason, std::move(failure->message)};
 }
 
-ObjectsByKind add_gateways(const GatewayWorld& given, Table& out, std::vector<Finding>& findings) {
+ObjectsByKind add_gateways(const GatewayWorld& given, Table& out, std::vector<Diagnostic>& findings) {
   Budget budget(given.world,
                 count_namespaces({&given.all("Gateway"), &given.all("ListenerSet"), &given.all("GRPCRoute"),
                                   &given.all("HTTPRoute"), &given.all("TCPRoute"), &given.all("TLSRoute")}));

@@ -31,7 +31,7 @@ struct GatewayWorld {
   bool gives_own_addresses = false;  // to the Gateways that request none too
   // add_gateways() sets these two.
   Budget* budget = nullptr;
-  std::vector<Finding>* findings = nullptr;
+  std::vector<Diagnostic>* findings = nullptr;
 
   const std::vector<api::Object>& all(std::string_view kind) const;
   // Runs the translation of one object within its budget. A fault means that its result must be discarded.
@@ -40,6 +40,6 @@ struct GatewayWorld {
 
 // Adds routes, tunnels, certificates and doors to the table. The objects with the status that they should
 // have; classes are this gateway's. An object that is beyond its budget or fails gets a finding.
-ObjectsByKind add_gateways(const GatewayWorld& world, Table& out, std::vector<Finding>& findings);
+ObjectsByKind add_gateways(const GatewayWorld& world, Table& out, std::vector<Diagnostic>& findings);
 
 }  // namespace mk::gateway

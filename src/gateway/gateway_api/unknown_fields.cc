@@ -60,12 +60,13 @@ std::string first_unknown(const api::Json& value, const KnownShape& shape) {
 
 }  // namespace
 
-void report_unknown_fields(std::string_view kind, const api::Object& object, std::vector<Finding>& findings) {
+void report_unknown_fields(std::string_view kind, const api::Object& object,
+                           std::vector<Diagnostic>& findings) {
   const auto shape = std::ranges::find(known_specs(), kind, &KnownShape::name);
   const api::Json* spec = api::find(object.json(), "spec");
   if (shape == known_specs().end() || spec == nullptr) return;
   if (const std::string unknown = first_unknown(*spec, *shape); !unknown.empty())
-    findings.push_back({object, Finding::Kind::kIgnored,
+    findings.push_back({object, Diagnostic::Kind::kIgnored,
                         "This release of mk does not know spec" + unknown + ", and does not apply it"});
 }
 

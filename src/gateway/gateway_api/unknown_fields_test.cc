@@ -9,8 +9,8 @@ namespace {
 
 std::vector<std::string> ignored(const Cluster& cluster) {
   std::vector<std::string> out;
-  for (const gateway::Finding& each : cluster.findings)
-    if (each.kind == gateway::Finding::Kind::kIgnored) out.push_back(each.message);
+  for (const gateway::Diagnostic& each : cluster.findings)
+    if (each.kind == gateway::Diagnostic::Kind::kIgnored) out.push_back(each.message);
   return out;
 }
 

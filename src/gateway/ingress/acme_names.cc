@@ -23,7 +23,7 @@ bool may_order_by_dns(const api::Object& about, const std::string& host, Transla
     translation.tolerate(about, "This namespace orders a certificate for " + host + " by DNS-01", cure);
     return true;
   }
-  translation.note(about, Finding::Kind::kIgnored,
+  translation.note(about, Diagnostic::Kind::kIgnored,
                    "mk's gateway requests no certificate for " + host + ", because " +
                        (is_wildcard ? "it is a wildcard" : "this namespace has no route for it") +
                        ". An administrator can " + cure);
@@ -55,7 +55,7 @@ void want_acme(Translation& translation, const api::Object& about, std::vector<s
     const auto name = HostName::parse(each);
     if (!name) {
       if (!each.empty())
-        translation.note(about, Finding::Kind::kIgnored,
+        translation.note(about, Diagnostic::Kind::kIgnored,
                          "mk's gateway requests no certificate for " + quoted_text(each) +
                              ", because it is not a host name");
       continue;

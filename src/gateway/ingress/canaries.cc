@@ -74,7 +74,7 @@ void add_canary(const Canary& canary, Translation& translation) {
     more = split_route(*main, canary, translation.budget);
   }
   if (!more.ok())
-    return translation.note(canary.ingress, Finding::Kind::kBroken,
+    return translation.note(canary.ingress, Diagnostic::Kind::kBroken,
                             "This canary gets no requests, because " + more.error().message(), kNotServed);
   routes.insert(routes.end(), more->begin(), more->end());
 }

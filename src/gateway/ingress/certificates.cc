@@ -26,7 +26,7 @@ void add_store(Translation& translation) {
       for (const api::Json& each : api::list(store.json(), "spec.certificates"))
         if (!translation.add_certificate("", {ns, string_at(each, "secretName")}, {}))
           translation.note(
-              store, Finding::Kind::kBroken,
+              store, Diagnostic::Kind::kBroken,
               "The TLS Secret " + string_at(each, "secretName") + " has no valid certificate and key");
       if (const api::Json* made = api::find(store.json(), "spec.defaultGeneratedCert"))
         want_acme(translation, store, {}, api::str(*made, "resolver"),
@@ -40,7 +40,7 @@ void add_store(Translation& translation) {
     if (translation.table.certificates.size() > before)
       translation.table.certificates.back().for_http = false;
   } else {
-    translation.note({}, Finding::Kind::kBroken,
+    translation.note({}, Diagnostic::Kind::kBroken,
                      "The default certificate's Secret " + key.str() + " has no valid certificate and key");
   }
 }
@@ -129,7 +129,7 @@ void merge_dns_orders(Translation& translation) {
     if (is_covered) hosts.erase(host);
     if (const std::string& name = is_covered ? wildcard->first : host;
         each.about.key() != settings.dns_source.key() && failures.contains(name))
-      translation.note(each.about, Finding::Kind::kBroken,
+      translation.note(each.about, Diagnostic::Kind::kBroken,
                        "The order for " + name + " has failed. The events of the " +
                            std::string(settings.dns_source.kind()) + " " + settings.dns_source.key().str() +
                            " give the cause",
@@ -139,13 +139,13 @@ void merge_dns_orders(Translation& translation) {
     if (const std::string domain = name.substr(name.starts_with('*') ? 2 : 0);
         !hosts.contains(domain) && !hosts.contains("*." + domain))
       translation.note(
-          settings.dns_source, Finding::Kind::kIgnored,
+          settings.dns_source, Diagnostic::Kind::kIgnored,
           "The setting acme-dns-delegated lists " + name + ", for which no certificate is ordered");
   // An object has a limited number of findings, so those of the administrator's own names come first.
   for (const bool is_trusted : {true, false})
     for (const auto& [name, failure] : failures)
       if (const auto found = hosts.find(name); found != hosts.end() && found->second.is_trusted == is_trusted)
-        translation.note(settings.dns_source, Finding::Kind::kBroken, failure, kCertificateFailed);
+        translation.note(settings.dns_source, Diagnostic::Kind::kBroken, failure, kCertificateFailed);
 }
 
 }  // namespace
@@ -175,7 +175,7 @@ void add_shared_certificates(Translation& translation) {
                 : "a wildcard needs the settings acme-dns-provider and acme-dns-domains";
     if (!translation.settings.acme.is_on()) why = "the ConfigMap kube-system/mk-gateway has no acme-email";
     if (why.empty()) continue;
-    translation.note(wanted.about, Finding::Kind::kIgnored,
+    translation.note(wanted.about, Diagnostic::Kind::kIgnored,
                      "mk's gateway requests no certificate for " + host + ", because " + why);
     impossible.push_back(host);
   }

@@ -42,7 +42,7 @@ struct Site {
     const World world{[](const api::Key&) { return object_of("{spec: {ports: [{port: 80}]}}"); }, none, none,
                       [](const api::Key&) { return std::vector<api::Object>(); }};
     Table made;
-    for (const gateway::Finding& each : add_ingresses(ingresses, world, made, environment).findings)
+    for (const gateway::Diagnostic& each : add_ingresses(ingresses, world, made, environment).findings)
       findings += each.message + "\n";
     table = read_table(write_table(made)).value();
   }
@@ -236,7 +236,7 @@ TEST_CASE("the values and arguments of Traefik's chart become settings") {
     api::set(out, "spec.valuesContent", api::text(values));
     return api::Object(std::move(out));
   };
-  std::vector<gateway::Finding> findings;
+  std::vector<gateway::Diagnostic> findings;
   const api::Object config = chart(
       "ports:\r\n  web:\r\n    redirectTo: {port: websecure}\r\n    forwardedHeaders: {trustedIPs: "
       "[10.0.0.0/8], insecure: false}\r\n"
@@ -250,9 +250,9 @@ TEST_CASE("the values and arguments of Traefik's chart become settings") {
   CHECK((read.acme.email == "Ops@shop.example" && read.acme.challenge == "tls-alpn-01" &&
          !read.acme.is_automatic()));
   REQUIRE(findings.size() == 2);
-  CHECK((findings[0].kind == gateway::Finding::Kind::kRefused &&
+  CHECK((findings[0].kind == gateway::Diagnostic::Kind::kRefused &&
          findings[0].message.ends_with("tlsoptions.default.minversion")));
-  CHECK((findings[1].kind == gateway::Finding::Kind::kIgnored &&
+  CHECK((findings[1].kind == gateway::Diagnostic::Kind::kIgnored &&
          findings[1].message.ends_with("resources.limits.cpu")));
   CHECK_FALSE(read_settings(object_of("{data: {redirect-to-https: 'False'}}"), config, {}, findings)
                   .options.redirects_to_https);
@@ -265,7 +265,7 @@ TEST_CASE("the values of Traefik's chart come from all sources, and an unreadabl
     return object_of("{data: {good: '" + base64_encode(naming("c")) + "', empty: '', bad: '" +
                      base64_encode("a: *hunter2") + "'}}");
   };
-  std::vector<gateway::Finding> findings;
+  std::vector<gateway::Diagnostic> findings;
   const auto read = [&](const std::string& spec) {
     findings.clear();
     return read_settings({}, object_of("{metadata: {namespace: kube-system}, spec: {" + spec + "}}"),
@@ -298,6 +298,6 @@ TEST_CASE("a review reports the objects that the gateway would refuse") {
       {object_of(kUsesM), object_of(traefik("IngressRouteTCP", "t", "{entryPoints: [ssh]}")),
        object_of("{kind: Service, metadata: {namespace: shop, name: web}, spec: {ports: [{port: 80}]}}")});
   REQUIRE(findings.size() == 2);
-  CHECK((findings[0].about.name() == "i" && findings[0].kind == gateway::Finding::Kind::kRefused));
-  CHECK((findings[1].about.name() == "t" && findings[1].kind == gateway::Finding::Kind::kRefused));
+  CHECK((findings[0].about.name() == "i" && findings[0].kind == gateway::Diagnostic::Kind::kRefused));
+  CHECK((findings[1].about.name() == "t" && findings[1].kind == gateway::Diagnostic::Kind::kRefused));
 }

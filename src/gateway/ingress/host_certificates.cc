@@ -78,7 +78,7 @@ void HostCertificates::report(const std::string& host, const Certificate& displa
   if (translation_.settings.ranking() == Enforcement::kWarn)
     return translation_.tolerate(about, what + " replaces that of the host " + host,
                                  "list " + displaced.ns + " in the setting trusted-namespaces");
-  translation_.note(about, Finding::Kind::kIgnored,
+  translation_.note(about, Diagnostic::Kind::kIgnored,
                     what + " also covers the host " + host + ", and is not used for it", kHostConflict);
 }
 

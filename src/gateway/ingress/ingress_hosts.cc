@@ -132,7 +132,7 @@ void IngressHosts::merge(const api::Object& ingress, const std::set<std::string>
   const std::string first_host = to_lower(rules.front().host());
   for (const std::string& alias : aliases) {
     if (!HostName::parse(alias)) {
-      translation_.note(ingress, Finding::Kind::kIgnored,
+      translation_.note(ingress, Diagnostic::Kind::kIgnored,
                         "mk's gateway ignores the server-alias " + alias +
                             ": it is not a host name or a wildcard such as *.shop.example");
     } else if (hosts.contains(first_host) && !hosts_.contains(alias) &&

@@ -74,7 +74,7 @@ void add_ranked_route(const api::Object& owner, const api::Json& written, std::s
     policy.refuse("its rule", why);
     if (api::find(written, "middlewares") != nullptr) rule = closing_rule(route.rule_text);
     if (!rule.ok())
-      return translation.note(owner, Finding::Kind::kRefused,
+      return translation.note(owner, Diagnostic::Kind::kRefused,
                               "A route is not served, because its rule is invalid: " + why);
   }
   const std::vector<std::string> hosts = rule->hosts();
@@ -104,15 +104,15 @@ void add_ingress_route(const api::Object& owner, Translation& translation) {
   if (spec == nullptr || !spec->is_object()) return;
   // The routes of other entry points, such as Traefik's dashboard, are not meant for ports 80 and 443.
   if (entry_ports(*spec).empty())
-    return translation.note(owner, Finding::Kind::kRefused,
+    return translation.note(owner, Diagnostic::Kind::kRefused,
                             "This IngressRoute is not served, because mk's gateway serves HTTP only at the "
                             "entry points web and websecure");
   if (api::find(*spec, "parentRefs") != nullptr)
-    return translation.note(owner, Finding::Kind::kRefused,
+    return translation.note(owner, Diagnostic::Kind::kRefused,
                             "This IngressRoute is not served, because parentRefs is not supported");
   const std::string secret = string_at(*spec, "tls.secretName");
   if (!secret.empty() && !translation.add_certificate(owner.ns(), {std::string(owner.ns()), secret}, {}))
-    translation.note(owner, Finding::Kind::kBroken,
+    translation.note(owner, Diagnostic::Kind::kBroken,
                      "The TLS Secret " + secret + " does not exist, or has no valid certificate and key");
   std::size_t index = 0, read_per_route = 0;
   for (const auto& each : spec->as_object())

@@ -128,7 +128,7 @@ class IngressTranslator {
       if (!passed_through_.contains(tunnel.name) ||
           !restricted.contains({tunnel.host, tunnel.backends.front().source.first}))
         return false;
-      translation_.note(passed_through_.at(tunnel.name), Finding::Kind::kRefused,
+      translation_.note(passed_through_.at(tunnel.name), Diagnostic::Kind::kRefused,
                         "This Ingress is not served (403), because ssl-passthrough would lead past another "
                         "route of the host " +
                             tunnel.host + " that restricts access to the same Service");
@@ -331,7 +331,7 @@ class IngressTranslator {
         want_acme(translation_, ingress, hosts,
                   ingress.annotation(kTraefikPrefix + std::string("router.tls.certresolver")), {});
       } else if (!secret.name.empty()) {
-        translation_.note(ingress, Finding::Kind::kBroken,
+        translation_.note(ingress, Diagnostic::Kind::kBroken,
                           "The TLS Secret " + secret.name +
                               (exists ? " has no valid certificate and key" : " does not exist"));
       }

@@ -36,7 +36,7 @@ class TenantReview {
     for (const auto& [claim, first, is_refused] : translation_.owners.conflicts()) {
       const std::string host = shown_host(claim.host);
       if (is_refused && translation_.settings.reservation() == Enforcement::kEnforce) {
-        translation_.note(claim.about, Finding::Kind::kRefused,
+        translation_.note(claim.about, Diagnostic::Kind::kRefused,
                           "The host " + host +
                               " is not served for this namespace, because another namespace used it first "
                               "and the setting reserve-hosts is on",
@@ -45,7 +45,7 @@ class TenantReview {
         translation_.tolerate(claim.about, "Another namespace used the host " + host + " first",
                               "set reserve-hosts to false");
       } else if (!translation_.settings.is_trusted(claim.ns)) {
-        translation_.note(first.about, Finding::Kind::kIgnored,
+        translation_.note(first.about, Diagnostic::Kind::kIgnored,
                           "The namespace " + claim.ns + " also has routes for the host " + host +
                               ". The setting reserve-hosts would refuse them",
                           "HostShared");
@@ -82,7 +82,7 @@ class TenantReview {
 
   void limit(const api::Object& about, const std::string& rule) const {
     if (translation_.settings.ranking() == Enforcement::kWarn) return translation_.tolerate(about, rule, "");
-    translation_.note(about, Finding::Kind::kIgnored,
+    translation_.note(about, Diagnostic::Kind::kIgnored,
                       rule + ", unless the setting trusted-namespaces lists " + std::string(about.ns()),
                       kHostConflict);
   }
@@ -95,7 +95,7 @@ class TenantReview {
                       cure = "list its Service in the setting shared-objects";
     if (translation_.settings.ranking() == Enforcement::kWarn)
       return translation_.tolerate(about, what, cure);
-    translation_.note(about, Finding::Kind::kRefused,
+    translation_.note(about, Diagnostic::Kind::kRefused,
                       what + ", so every login fails. To permit this, " + cure);
   }
 

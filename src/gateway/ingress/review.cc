@@ -15,7 +15,7 @@ bool is_reviewed(std::string_view qualified_resource) {
          std::ranges::count(kResources, qualified_resource) > 0;
 }
 
-std::vector<Finding> review(const std::vector<api::Object>& objects) {
+std::vector<Diagnostic> review(const std::vector<api::Object>& objects) {
   std::map<std::pair<std::string, api::Key>, api::Object> by_key;
   Environment environment;
   for (const api::Object& each : objects) {
@@ -31,14 +31,14 @@ std::vector<Finding> review(const std::vector<api::Object>& objects) {
   };
   const World world{getter("Service"), getter("Secret"), getter("ConfigMap"),
                     [](const api::Key&) { return std::vector<api::Object>(); }};
-  std::vector<Finding> out;
+  std::vector<Diagnostic> out;
   Settings defaults;
   defaults.enforces_isolation = false;  // as in every cluster that has served Ingresses before
   environment.settings =
       read_settings(world.config_map({kSystemNamespace, kSettingsName}),
                     getter("HelmChartConfig")({kSystemNamespace, "traefik"}), world.secret, out, defaults);
   if (environment.settings.acme.dns.is_on())
-    out.push_back({environment.settings.dns_source, Finding::Kind::kIgnored,
+    out.push_back({environment.settings.dns_source, Diagnostic::Kind::kIgnored,
                    kNeedsLego + std::string(". Unlike in Traefik, a CNAME at _acme-challenge is followed "
                                             "only for the names in acme-dns-delegated")});
   const api::Objects classes(std::vector{ingress_class(true, false)});
@@ -47,7 +47,7 @@ std::vector<Finding> review(const std::vector<api::Object>& objects) {
     if (each.kind() == "Ingress" && is_ours(each, classes, environment.settings.serves_nginx))
       ingresses.push_back(each);
   Table table;
-  for (Finding& each : add_ingresses(std::move(ingresses), world, table, environment).findings)
+  for (Diagnostic& each : add_ingresses(std::move(ingresses), world, table, environment).findings)
     if (each.about) out.push_back(std::move(each));
   return out;
 }

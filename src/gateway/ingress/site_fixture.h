@@ -128,7 +128,7 @@ class Tenants {
   // The reasons and messages of an object's findings.
   std::string said(const std::string& key) const {
     std::string out;
-    for (const Finding& each : findings)
+    for (const Diagnostic& each : findings)
       if (each.about && each.about.key().str() == key)
         out += (each.reason == nullptr ? "" : each.reason) + (" " + each.message);
     return out;
@@ -136,7 +136,7 @@ class Tenants {
 
   Texts external_names;  // by the key of a Service
   Report report;
-  std::vector<Finding> findings;
+  std::vector<Diagnostic> findings;
   std::string line;
   Table table;
 

@@ -83,7 +83,7 @@ class StreamConflicts {
 
   void refuse(const StreamRoute& loser, const std::string& why) const {
     const int port = loser.route.ports.front();
-    translation_.note(loser.owner, Finding::Kind::kRefused,
+    translation_.note(loser.owner, Diagnostic::Kind::kRefused,
                       "The route for " + (loser.route.host.empty() ? "any host" : loser.route.host) +
                           " at port " + std::to_string(number_of(port)) + " is not served, because " + why,
                       kHostConflict);

@@ -74,7 +74,7 @@ class StreamRouteReader {
     if (ports.empty()) return;
     const std::string secret = string_at(spec_, "tls.secretName");
     if (decrypts_ && !secret.empty() && !translation_.add_certificate(ns_, {ns_, secret}, {}))
-      translation_.note(owner_, Finding::Kind::kBroken,
+      translation_.note(owner_, Diagnostic::Kind::kBroken,
                         "The TLS Secret " + secret + " does not exist, or has no valid certificate and key");
     Policy common(translation_.steps);
     known_fields("the " + std::string(owner_.kind()), spec_, kStreamSpecFields, common);
@@ -86,7 +86,7 @@ class StreamRouteReader {
 
  private:
   void refuse(const std::string& message) const {
-    translation_.note(owner_, Finding::Kind::kRefused, message, kNotServed);
+    translation_.note(owner_, Diagnostic::Kind::kRefused, message, kNotServed);
   }
 
   // On port 80, or without TLS on port 443, a route would take the requests of all Ingresses.

@@ -112,7 +112,7 @@ TEST_CASE("the ports that Traefik's chart exposes become entry points") {
   const auto read = [](const std::string& values) {
     api::Json chart;
     api::set(chart, "spec.valuesContent", api::text(values));
-    std::vector<gateway::Finding> findings;
+    std::vector<gateway::Diagnostic> findings;
     const Settings settings = read_settings({}, api::Object(std::move(chart)), {}, findings);
     std::string out = std::to_string(settings.http_port);
     for (const EntryPoint& each : settings.entry_points)

@@ -179,7 +179,7 @@ Result<void> Translation::confine(const api::Object& about, const std::string& w
 }
 
 void Translation::tolerate(const api::Object& about, const std::string& what, const std::string& cure) {
-  note(about, Finding::Kind::kTolerated,
+  note(about, Diagnostic::Kind::kTolerated,
        what + ". This is permitted only while the setting namespace-isolation is warn. To keep it, " +
            (cure.empty() ? trust_cure(about.ns()) : cure) + "; then set namespace-isolation to enforce");
 }
@@ -226,14 +226,14 @@ Backend Translation::follow(const api::Object& about, const api::Key& key, const
   const std::string named = "The Service " + (key.ns == about.ns() ? key.name : key.str());
   Backend out = find_backend(key, wanted, world);
   if (!service) {
-    note(about, Finding::Kind::kBroken, named + " does not exist");
+    note(about, Diagnostic::Kind::kBroken, named + " does not exist");
     out.unresolved = "this service does not exist";
   } else if (!port && !(is_external && wanted.number > 0)) {
-    note(about, Finding::Kind::kBroken, named + " has no port " + wanted.str());
+    note(about, Diagnostic::Kind::kBroken, named + " has no port " + wanted.str());
     out.unresolved =
         "this service has no port " + (wanted.name.empty() ? std::to_string(wanted.number) : wanted.name);
   } else if (is_external && (!settings.follows_external_names || aliases >= kAliasesMax)) {
-    note(about, Finding::Kind::kBroken,
+    note(about, Diagnostic::Kind::kBroken,
          named + " is an ExternalName, and " +
              (aliases >= kAliasesMax ? "causes a loop" : "the setting external-names is off"));
   } else if (is_external) {
@@ -241,7 +241,7 @@ Backend Translation::follow(const api::Object& about, const api::Key& key, const
     const auto target = backend_at({about, key.ns, aliases + 1},
                                    std::string(corev1::Service(service).spec().external_name()), number);
     if (!target.ok())
-      note(about, Finding::Kind::kBroken, named + " is an ExternalName, and " + target.error().message());
+      note(about, Diagnostic::Kind::kBroken, named + " is an ExternalName, and " + target.error().message());
     out.source = target.ok() ? target->source : EndpointSource();
     out.endpoints = target.ok() ? target->endpoints : Endpoints();
   }
@@ -294,7 +294,7 @@ Result<Backend> Translation::backend_at(const Referral& from, const std::string&
   out.endpoints = std::move(endpoints);
   if (!out.endpoints.empty()) return out;
   MK_TRY(permitted);
-  note(from.about, Finding::Kind::kBroken,
+  note(from.about, Diagnostic::Kind::kBroken,
        "The host " + name + " has no address, or only a loopback or link-local one");
   return out;
 }
@@ -368,7 +368,7 @@ Route Translation::conclude(const api::Object& about, Policy policy, const std::
     policy.route.forbidden = true;
     policy.route.steps.clear();
     policy.route.auth_servers.clear();
-    note(about, Finding::Kind::kRefused,
+    note(about, Diagnostic::Kind::kRefused,
          std::string(is_ingress ? "This Ingress" : "A route") + " is not served" + (is_http ? " (403)" : "") +
              ", because mk's gateway cannot enforce " + listed(policy.refused) +
              (is_ingress ? ". Correct it, use another Ingress controller, or serve the Ingress without this "
@@ -376,7 +376,7 @@ Route Translation::conclude(const api::Object& about, Policy policy, const std::
                                std::string(kIgnoreAnnotations) + ", separated by commas"
                          : ""));
   } else if (!policy.ignored.empty()) {
-    note(about, Finding::Kind::kIgnored,
+    note(about, Diagnostic::Kind::kIgnored,
          "mk's gateway ignores " + listed(policy.ignored) +
              (is_ingress ? ". To end the warning about an annotation, list its name in the annotation " +
                                std::string(kIgnoreAnnotations)
@@ -418,7 +418,7 @@ void Translation::keep_foreign_tls_options_off() {
   }
 }
 
-void Translation::note(const api::Object& about, Finding::Kind kind, std::string message,
+void Translation::note(const api::Object& about, Diagnostic::Kind kind, std::string message,
                        const char* reason) {
   message = to_valid_utf8(utf8_head(message, kMessageMax));
   auto& noted = noted_[{std::string(about.kind()) + " " + about.key().str(), kind}];

@@ -56,7 +56,7 @@ struct AcmeHost {
 };
 
 struct Report {
-  std::vector<Finding> findings;
+  std::vector<Diagnostic> findings;
   std::map<std::string, AcmeHost> acme_hosts;
   std::string reservations;
 };
@@ -133,7 +133,8 @@ class Translation {
   // Records the policy's findings and TLS options, and returns its route.
   Route conclude(const api::Object& about, Policy policy, const std::vector<std::string>& hosts);
   void keep_foreign_tls_options_off();  // reserved hosts; call it when all routes are concluded
-  void note(const api::Object& about, Finding::Kind kind, std::string message, const char* reason = nullptr);
+  void note(const api::Object& about, Diagnostic::Kind kind, std::string message,
+            const char* reason = nullptr);
   // Reports what only the setting namespace-isolation=warn permits. Without a `cure`, the namespace needs
   // trust.
   void tolerate(const api::Object& about, const std::string& what, const std::string& cure);
@@ -166,9 +167,9 @@ class Translation {
   Result<Backend> backend_at(const Referral& from, const std::string& host, std::int64_t port);
   Backend follow(const api::Object& about, const api::Key& service, const PortReference& port, int aliases);
 
-  std::map<std::pair<std::string, std::string>, std::vector<api::Object>> by_id_;  // by kind and id
-  std::map<std::pair<std::string, Finding::Kind>, std::set<std::string>> noted_;   // by object
-  std::map<std::string, std::map<std::string, net::HostTls>> tls_options_;         // by host and namespace
+  std::map<std::pair<std::string, std::string>, std::vector<api::Object>> by_id_;    // by kind and id
+  std::map<std::pair<std::string, Diagnostic::Kind>, std::set<std::string>> noted_;  // by object
+  std::map<std::string, std::map<std::string, net::HostTls>> tls_options_;           // by host and namespace
   std::set<api::Key> certificates_;                                    // that are in `by_own_names`
   std::set<std::pair<api::Key, std::vector<std::string>>> certified_;  // Secrets and hosts in the table
 };

@@ -30,7 +30,7 @@ void report_shadowed_paths(const RouteOwners& owners, Translation& translation) 
     }
     const api::Object about = owners.find(route);
     if (winner == nullptr || !is_shadowed || route.forbidden || !about) continue;
-    translation.note(about, Finding::Kind::kBroken,
+    translation.note(about, Diagnostic::Kind::kBroken,
                      "The path " + route.host + route.path + " is not served, because " +
                          (winner->tenant == route.tenant ? winner->name : "a route of another namespace") +
                          " has it too",
@@ -40,8 +40,8 @@ void report_shadowed_paths(const RouteOwners& owners, Translation& translation) 
 
 void report_forbidden_routes(const RouteOwners& owners, Translation& translation) {
   std::set<std::pair<std::string, api::Key>> explained;
-  for (const Finding& each : translation.report.findings)
-    if (each.about && each.kind == Finding::Kind::kRefused)
+  for (const Diagnostic& each : translation.report.findings)
+    if (each.about && each.kind == Diagnostic::Kind::kRefused)
       explained.emplace(each.about.kind(), each.about.key());
   const Table& table = translation.table;
   for (const auto* list : {&table.routes, &table.ranked, &table.tunnels}) {
@@ -49,7 +49,7 @@ void report_forbidden_routes(const RouteOwners& owners, Translation& translation
       const api::Object about = route.forbidden ? owners.find(route) : api::Object();
       if (!about || !explained.emplace(about.kind(), about.key()).second) continue;
       translation.note(
-          about, Finding::Kind::kRefused,
+          about, Diagnostic::Kind::kRefused,
           "A route is closed, because it would lead past the protection of another object for the "
           "same host, which is not served. The events of that object name the cause",
           kNotServed);
