@@ -591,10 +591,6 @@ client::Client& Server::client_as(const std::string& user, const std::vector<std
 
 }  // namespace
 
-std::string Certificates::trusted() const {
-  return ca.certificate_pem + join(older_cas, "");
-}
-
 std::unique_ptr<ApiServer> make_api_server(rt::Loop& loop, rt::Clock& clock, store::Store& store,
                                            ServerOptions options) {
   return std::make_unique<Server>(loop, clock, store, std::move(options));

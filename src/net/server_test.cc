@@ -365,3 +365,34 @@ TEST_CASE("a certificate of a CA that is no longer trusted stops counting on ope
   };
   fixture.run(body());
 }
+
+TEST_CASE("only a connection within the process has its client without TLS") {
+  net::Fixture fixture;
+  fixture.listen(answer);
+  auto body = [&]() -> rt::Task<> {
+    net::ClientOptions options;
+    options.base_url = "http://127.0.0.1:" + std::to_string(fixture.server->port());
+    const auto from_network = co_await fixture.client(options)->request(net::Request("GET", "/who"));
+    CHECK((!from_network.ok() || from_network->status == 400));
+
+    pki::CertificateInfo own;
+    own.common_name = "own";
+    own.organizations = {"group-a"};
+    int connections = 0;
+    options.dial = [&]() -> rt::Task<Result<int>> {
+      ++connections;
+      MK_CO_ASSIGN(UniqueFd socket, fixture.server->connect_in_process(own));
+      co_return socket.release();
+    };
+    const auto client = fixture.client(options);
+    CHECK((co_await client->request(net::Request("GET", "/who"))).value().body == "own/group-a");
+    net::TlsIdentity identity = fixture.server_identity;
+    identity.client_ca_pem = pki::make_ca("next", fixture.now() - 60, fixture.now() + 60).certificate_pem;
+    REQUIRE(fixture.server->set_identity(identity).ok());
+    CHECK((co_await client->request(net::Request("GET", "/who"))).value().body == "own/group-a");
+    CHECK(connections == 1);
+    co_await fixture.server->stop();
+    CHECK_FALSE(fixture.server->connect_in_process(own).ok());
+  };
+  fixture.run(body());
+}

@@ -15,6 +15,7 @@
 #include "mk/base/ip.h"
 #include "mk/base/metrics.h"
 #include "mk/base/process_memory.h"
+#include "mk/base/strings.h"
 #include "mk/client/client.h"
 #include "mk/net/client.h"
 #include "mk/net/server.h"
@@ -39,7 +40,8 @@ struct Certificates {
   std::vector<std::string> older_cas;  // the cluster's earlier ones that still count
   pki::KeyPair kubelet_client;         // how this server shows itself to kubelets
 
-  std::string trusted() const;  // the cluster's CAs, the present one first
+  // The cluster's CAs, the present one first.
+  std::string trusted() const { return ca.certificate_pem + join(older_cas, ""); }
 };
 
 struct ServerOptions : Certificates {

@@ -95,3 +95,39 @@ TEST_CASE("nonroot-devices gives devices to the user and group of the security c
   CHECK(owner("both", 2000) == "stdout F 1000:2000\n");
   CHECK(owner("user", std::nullopt) == "stdout F 1000:0\n");
 }
+
+TEST_CASE("runc and crun start a container in one call, and other runtimes in two", "[root]") {
+  if (skip_without_runtime()) return;
+  const std::string name = GENERATE("runc", "nvidia-container-runtime");
+  TestNode node;
+  const std::string calls = node.dir + "/calls";
+  node.handlers["logged"] = node.dir + "/" + name;
+  const std::string script =
+      "#!/bin/sh\necho \"$7\" >> " + calls + "\nexec " + rt::find_program("runc") + " \"$@\"\n";
+  REQUIRE(write_file(node.handlers["logged"], script, 0755).ok());
+  node.make_runtime();
+  SandboxConfig config;
+  config.handler = "logged";
+  const auto pod = node.sandbox(config);
+  const auto early = [&node](std::string container, std::vector<std::string> argv) {
+    ContainerConfig out = node.config(std::move(container), std::move(argv));
+    out.may_start_early = true;
+    return out;
+  };
+
+  const ContainerStatus lasting = node.status(node.start(pod.id, early("lasting", {"sleep", "1000"})));
+  CHECK(lasting.state == ContainerState::kRunning);
+  CHECK(lasting.pid > 0);
+  CHECK(read_file(calls).value() == (name == "runc" ? "run\n" : "create\nstart\n"));
+
+  const ContainerStatus brief =
+      node.wait_exit(node.start(pod.id, early("brief", {"sh", "-c", "echo once; exit 7"})));
+  CHECK(brief.exit_code == 7);
+  CHECK(brief.started_at >= brief.created_at);
+  CHECK(brief.finished_at >= brief.started_at);
+  CHECK(node.log("brief").ends_with("stdout F once\n"));
+
+  const auto missing = run(node.loop, node.runtime->create_container(pod.id, early("missing", {"/nope"})));
+  REQUIRE_FALSE(missing.ok());
+  CHECK(is_start_error(missing.error()));
+}
