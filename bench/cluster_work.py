@@ -185,15 +185,15 @@ async def first_requests(plane: ControlPlane) -> float:
     return slowest * 1e3
 
 
-async def cpu_of_request(plane: ControlPlane, words: list[str], connections: int = 16) -> float:
-    """In microseconds."""
+async def load_with(plane: ControlPlane, name: str, words: list[str], connections: int = 16) -> Figures:
     await settle(plane)
     cpu = plane.cpu_seconds()
     command = ["wrk", "-t1", f"-c{connections}", "-d4s", "-T10s", "-s", load.SCRIPT, f"https://127.0.0.1:{PORT}/", "--", *words]
     done = json.loads(subprocess.check_output(command, env=dict(os.environ, BENCH_TOKEN=plane.token)).splitlines()[-1])
     if done["refused"] or done["broken"]:
         raise RuntimeError(f"not every request succeeded: {done}")
-    return (plane.cpu_seconds() - cpu) / int(done["requests"]) * 1e6
+    return {f"{name}: CPU, us": (plane.cpu_seconds() - cpu) / done["requests"] * 1e6,
+            f"{name}: time for 1,000, ms": done["microseconds"] / done["requests"]}
 
 
 async def requests(plane: ControlPlane, listed: int) -> Figures:
@@ -203,7 +203,7 @@ async def requests(plane: ControlPlane, listed: int) -> Figures:
     await for_each(plane.token, listed, lambda api, number: api.request("POST", CONFIG_MAPS, load.configmap(f"map-{number}")))
     for name, words in (("GET", load.read(CONFIG_MAPS + "/map-0")), ("LIST", load.read(CONFIG_MAPS)),
                         ("durable CREATE", load.Write("POST", CONFIG_MAPS, load.configmap("NAME")).words)):
-        out[f"{name}: CPU, us"] = await cpu_of_request(plane, words)
+        out |= await load_with(plane, name, words)
     return out
 
 
@@ -211,4 +211,4 @@ async def replicated(plane: ControlPlane, connections: int) -> Figures:
     """The same creations on the first of three servers."""
     plane.start(scheduler=False, servers=3)
     words = load.Write("POST", CONFIG_MAPS, load.configmap("NAME")).words
-    return {"durable CREATE: CPU, us": await cpu_of_request(plane, words, connections)}
+    return await load_with(plane, "durable CREATE", words, connections)

@@ -162,9 +162,10 @@ class Comparison:
 
     def packets(self) -> None:
         traffic = {node: PodTraffic(node) for node in self._pair}
-        for way in PodTraffic.WAYS:
-            rounds = [{node: each.seconds_per_packet(way) for node, each in traffic.items()} for _ in range(15)]
-            self._add(f"a packet {way}", "us", {node: 1e6 * statistics.median(each[node] for each in rounds) for node in traffic})
+        for what, seconds in (("packet", PodTraffic.seconds_per_packet), ("connection", PodTraffic.seconds_per_connection)):
+            for way in PodTraffic.WAYS:
+                rounds = [{node: 1e6 * seconds(each, way) for node, each in traffic.items()} for _ in range(15)]
+                self._add(f"a {what} {way}", "us", {node: statistics.median(each[node] for each in rounds) for node in traffic})
         for node, each in traffic.items():
             each.stop()
             eventually(lambda: not node.api.get(CORE + "/pods?labelSelector=!group")["items"], 60, "the end of the pods")

@@ -13,6 +13,8 @@ STEPS = {
     "cluster": f"versus.py cluster {PODS} --replicas 12 --runs 3",
     "sizes": "versus.py cluster {} --mk-alone {} --replicas 12".format(*SIZES),
     "requests": "versus.py requests 500 --runs 3",
+    "replicated": "versus.py replicated 16 --runs 3",
+    "gateway": "run.py --runs 5 --only gateway",
 }
 # The row's label, and the figure and the node of measure_lived_in.py.
 NODE_ROWS = (
@@ -33,6 +35,8 @@ NODE_ROWS = (
     ("of a scrape of `/metrics/resource`", "a scrape of /metrics/resource", "mk"),
     ("of a packet between pods", "a packet between pods", "mk"),
     ("of a packet through a Service", "a packet through a Service", "mk"),
+    ("of a connection between pods", "a connection between pods", "mk"),
+    ("of a connection through a Service", "a connection through a Service", "mk"),
 )
 IMAGE_SIZE = "pull, image's size"
 CLUSTER_ROWS = {
@@ -50,6 +54,11 @@ WORK_ROWS = (
     ("of a LIST of 500 objects", "requests", 500, "LIST: CPU, us"),
     ("of a durable CREATE", "requests", 500, "durable CREATE: CPU, us"),
 )
+REPLICATED_ROWS = (
+    ("processor time of a durable CREATE on all servers, µs", "replicated", 16, "durable CREATE: CPU, us"),
+    ("time for 1,000 of them, ms", "replicated", 16, "durable CREATE: time for 1,000, ms"),
+)
+GATEWAY_CASES = {"small answers": "small", "small answers with TLS": "small, TLS", "answers of 64 KiB": "64 KiB"}
 THROWAWAY_ROWS = {"the first created object": "throwaway: start to the first object",
                   "the end, with all files removed": "throwaway: start to the end"}
 
@@ -59,7 +68,7 @@ def number(value: float) -> str:
 
 
 def factor(value: float) -> str:
-    return f"{value:.0f}" if value >= 10 else f"{value:.1f}"
+    return f"{value:.0f}" if value >= 10 else f"{value:.1f}" if value >= 2 else f"{value:.2f}"
 
 
 def quotient(dividend: str, divisor: str) -> str:
@@ -136,8 +145,18 @@ def cluster_table(results: Results, corner: str, columns: dict[str, tuple[str, i
                                       for label, name in CLUSTER_ROWS.items()))
 
 
-def work_table(results: Results) -> str:
-    rows = ((label, results.figures(step, size)[name]) for label, step, size, name in WORK_ROWS)
+def gateway_table(results: Results) -> str:
+    def row(label: str, case: str) -> tuple[str, ...]:
+        ours, *others = (results.median(f"{case}: rate, {proxy}") for proxy in ("gateway", "nginx", "HAProxy"))
+        return label, *map(number, (ours, *others)), quotient(number(ours), number(max(others)))
+
+    return table(("requests a second", "mk", "nginx", "HAProxy", "mk / the faster one"), (
+        row(f"{routes}, {label}", f"{routes}, {case}")
+        for routes in ("1 route", "100 routes") for label, case in GATEWAY_CASES.items()))
+
+
+def work_table(results: Results, work: Iterable[tuple[str, str, int, str]]) -> str:
+    rows = ((label, results.figures(step, size)[name]) for label, step, size, name in work)
     return table(("work", "mk", "Kubernetes", "ratio"),
                  ((label, number(sides["mk"]), number(sides["Kubernetes"]), ratio(sides)) for label, sides in rows))
 
@@ -215,7 +234,9 @@ def texts(results: Results) -> dict[str, str]:
         "throwaway": throwaway_table(results),
         "sizes": cluster_table(results, "pods; nodes", {
             f"{size:,}; {size // 30:,}": ("cluster" if size == PODS else "sizes", size) for size in sorted((*SIZES, PODS))}),
-        "work": work_table(results),
+        "work": work_table(results, WORK_ROWS),
+        "replicated": work_table(results, REPLICATED_ROWS),
+        "gateway": gateway_table(results),
         "mirrored": mirrored_table(results),
         "headline": headline(results),
     }

@@ -1,21 +1,24 @@
-"""The processor time of a packet between two pods. One thread has both ends, so its time includes all of the kernel's work."""
+"""The processor time of traffic between two pods. One thread has both ends, so its time includes all of the kernel's work."""
 
 import ctypes
 import os
 import socket
+import struct
 import time
 from collections.abc import Callable
 from pathlib import Path
+from typing import TypeVar
 
 import processes
 from lab.wait import eventually
 from lived_in import CORE, container, start_pod
 from metered_node import MeteredNode
 
-PORT, ROUND_TRIPS = 9000, 2000
+PORT, ROUND_TRIPS, CONNECTIONS = 9000, 2000, 100
+Made = TypeVar("Made")
 
 
-def socket_in(namespace: str, make: Callable[[], socket.socket]) -> socket.socket:
+def call_in(namespace: str, make: Callable[[], Made]) -> Made:
     def enter(opened: int) -> None:
         if ctypes.CDLL(None, use_errno=True).setns(opened, 0) != 0:
             raise OSError(ctypes.get_errno(), "setns")
@@ -35,7 +38,7 @@ class PodTraffic:
         self._node = node
         self._client, _ = self._start("client", 86401)
         server, address = self._start("server", 86402)
-        self._listener = socket_in(server, lambda: socket.create_server(("", PORT)))
+        self._listener = call_in(server, lambda: socket.create_server(("", PORT)))
         service = node.api.create(CORE + "/services", {"metadata": {"name": "server"},
                                                        "spec": {"selector": {"app": "server"}, "ports": [{"port": PORT}]}})
         self._addresses = dict(zip(self.WAYS, (address, service["spec"]["clusterIP"]), strict=True))
@@ -49,7 +52,7 @@ class PodTraffic:
 
     def seconds_per_packet(self, way: str) -> float:
         target = (self._addresses[way], PORT)
-        near = eventually(lambda: socket_in(self._client, lambda: socket.create_connection(target, 1)), 30, way)
+        near = eventually(lambda: call_in(self._client, lambda: socket.create_connection(target, 1)), 30, way)
         near.setblocking(True)
         packet = bytes(100)
         with near, self._listener.accept()[0] as far:
@@ -60,6 +63,20 @@ class PodTraffic:
                 far.send(packet)
                 near.recv(200)
             return (time.thread_time() - began) / (2 * ROUND_TRIPS)
+
+    def seconds_per_connection(self, way: str) -> float:
+        """Each connection ends with a reset, so that it keeps no port."""
+        def connect() -> float:
+            began = time.thread_time()
+            for _ in range(CONNECTIONS):
+                with socket.socket() as near:
+                    near.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+                    near.connect((self._addresses[way], PORT))
+                    far = self._listener.accept()[0]
+                far.close()
+            return (time.thread_time() - began) / CONNECTIONS
+
+        return call_in(self._client, connect)
 
     def stop(self) -> None:
         self._listener.close()
