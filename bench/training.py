@@ -1,23 +1,32 @@
 #!/usr/bin/env python3
-"""Mixed work on three servers, from which scripts/release_profile.sh records a profile. It measures nothing. As root."""
+"""The work from which scripts/release_profile.sh records a profile: a node, its gateway, and three servers. As root."""
 
 import argparse
 import asyncio
 import json
+import shutil
 import subprocess
 import sys
+import time
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
 import run  # first, because it puts the laboratory on the path
 import cluster_work
+import lived_in
+import measure_gateway
 import operator_work
+import reverse_proxies
 from async_api import Connection, for_each
+from cluster import BenchLaboratory, ready_cluster
 from control_planes import Mk
+from metered_node import DISK, MkNode
+from pod_streams import PodStreams
 from simulated_nodes import SimulatedNodes
 
 NODES, SHOPS, ROUNDS = 6, 20, 24
+NODE_SECONDS = 70  # long enough for the work of each minute
 WORKLOADS = (("deployments", "web", 7), ("deployments", "cart", 3), ("statefulsets", "db", 2), ("daemonsets", "logs", NODES))
 PODS = SHOPS * sum(replicas for _, _, replicas in WORKLOADS)
 
@@ -98,6 +107,43 @@ async def train(plane: Any) -> None:
     await cluster_work.beside(main(), nodes.send_heartbeats(), nodes.run_pods())
 
 
+def train_node(bench: Any) -> None:
+    node = MkNode(bench, "mk", DISK, None)
+    activity = lived_in.Activity(node, lived_in.move_in(node))
+    time.sleep(NODE_SECONDS)
+    activity.stop()
+    pod = PodStreams(node)
+    with pod.kubectl("logs", "--follow", "streams"):
+        pod.log_slowly(500)
+    with pod.kubectl("port-forward", "streams", f":{lived_in.WEB_PORT}") as output:
+        pod.download(int(output.read_text().partition("127.0.0.1:")[2].split()[0]))
+    pod.stop()
+
+
+def train_gateway(bench: Any) -> None:
+    cluster, hosts = ready_cluster(bench, "gateway"), [f"host-{number}.example" for number in range(10)]
+    folder = measure_gateway.prepare(cluster, hosts)
+    reverse_proxies.Proxies(cluster.host, folder).start_pod()
+    measure_gateway.know_names(cluster, folder, hosts)
+    measure_gateway.lead(cluster, folder, hosts)
+    measure_gateway.wait_for_answers(cluster, measure_gateway.Proxy("gateway", [], {"http": 80}), hosts[-1])
+    for host, (scheme, path) in zip(hosts, 2 * list(measure_gateway.CASES.values()), strict=False):
+        cluster.host.run("wrk", "-t1", "-c16", "-d2s", f"{scheme}://{host}{path}")
+
+
+def train_nodes(arguments: argparse.Namespace) -> None:
+    lab = BenchLaboratory(shutil.copy(arguments.binary, arguments.inside / "mk"), str(arguments.inside), arguments.inside.name)
+    bench = run.Bench(argparse.Namespace(quick=True, binary=arguments.binary), lab, None)
+    try:
+        lab.write_tools_image(bench.image)
+        for work in (train_node, train_gateway):  # The functions of a node come first in the executable.
+            work(bench)
+            lab.end_hosts()
+    finally:
+        lab.end()
+    subprocess.run(["ip", "link", "delete", lab.BRIDGE], check=True)  # Its network overlaps the pods of the three servers.
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--binary", type=Path, required=True)
@@ -106,7 +152,7 @@ def main() -> int:
     arguments = parser.parse_args()
     if not arguments.inside:
         return int(run.run_outside(arguments, __file__))
-    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    train_nodes(arguments)
     plane = Mk(arguments.inside, str(arguments.binary.resolve()))
     try:
         plane.start(scheduler=True, servers=3)

@@ -31,7 +31,18 @@ write_checksums() {
   (cd "$folder" && find . -type f ! -name 'sha256sums*' -printf '%P\n' | sort | xargs sha256sum > sha256sums)
 }
 
+# A function that has changed since the recording is optimized without the profile.
+report_profile_age() {
+  local commit date
+  if read -r commit date < <(git log -1 --format='%h %cs' -- packaging/profile.tar.xz 2> /dev/null); then
+    echo "==> the profile is from $date; $(git rev-list --count "$commit..HEAD" -- src include) later commits change the code"
+  else
+    echo "==> the profile's age is unknown without the git history"
+  fi
+}
+
 scripts/install_packages.sh build release
+report_profile_age
 mkdir -p "$folder"
 sed "s|@URL@|$url|g" packaging/install.sh > "$folder/install.sh"
 chmod 755 "$folder/install.sh"

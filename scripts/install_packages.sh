@@ -3,7 +3,7 @@
 # later. A machine that has them all is left alone: no apt-get, no network.
 # On any other distribution the script prints what to install, and changes nothing.
 #
-#   scripts/install_packages.sh build|unit|run|rootless|release|main-paths|test|sanitizers|guestbook|format|lint|machines ...
+#   scripts/install_packages.sh build|unit|run|rootless|release|main-paths|test|sanitizers|profile|guestbook|format|lint|machines ...
 set -euo pipefail
 
 # unless_present PROGRAM PACKAGE...: a program from another source stays. Debian's runc conflicts with Docker's, for example.
@@ -38,6 +38,7 @@ packages_of() {
                nfs-common nfs-ganesha-vfs pebble etcd-client rpm podman skopeo passt openssh-server openssh-client postgresql \
                prometheus-alertmanager python3-aiosmtpd avahi-daemon libnss-mdns dnsmasq-base lego bind9 \
                "$(unless_present containerd containerd)" "$(unless_present npm nodejs npm)" ;;
+    profile) echo wrk nginx-light ;;
     sanitizers) echo libclang-rt-19-dev llvm-19 ;;
     format) echo clang-format python3 python3-pyflakes ;;
     lint) echo clang-tidy-19 flake8 mypy shellcheck ;;
@@ -147,6 +148,6 @@ install_missing() {
 }
 
 if [ "${BASH_SOURCE[0]}" = "$0" ]; then
-  [ $# -gt 0 ] || { echo "usage: $0 build|unit|run|rootless|release|main-paths|test|sanitizers|guestbook|format|lint|machines ..." >&2; exit 2; }
+  [ $# -gt 0 ] || { echo "usage: $0 build|unit|run|rootless|release|main-paths|test|sanitizers|profile|guestbook|format|lint|machines ..." >&2; exit 2; }
   install_missing "$@"
 fi

@@ -8,6 +8,7 @@ target_link_libraries(mk PRIVATE mk_cmd mk_warnings)
 set_target_properties(mk PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}")
 target_link_options(mk PRIVATE -Wl,--build-id=sha1)  # a crash logs it, and the symbol file has the same
 target_link_options(mk PRIVATE -Wl,--wrap=getaddrinfo)  # lookup_main.cc
+target_link_options(mk PRIVATE ${MK_FUNCTION_ORDER})  # scripts/cmake/profile.cmake
 mk_add_commit(mk)
 if(MK_STATIC)
   target_sources(mk PRIVATE static_main.cc)
