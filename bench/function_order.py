@@ -54,8 +54,8 @@ def set_breakpoints(executable: Path, copy: Path) -> dict[int, Function]:
 def remove_breakpoint(thread: int, functions: dict[int, Function]) -> str:
     """Returns the name of the function at which the thread has stopped."""
     address = ptrace(PEEKUSER, thread, INSTRUCTION_POINTER, 0) - 1
-    entry = dict(struct.iter_unpack("<QQ", Path(f"/proc/{thread}/auxv").read_bytes()))[AT_ENTRY]
-    function = functions[address - entry]
+    auxiliary = {key: value for key, value in struct.iter_unpack("<QQ", Path(f"/proc/{thread}/auxv").read_bytes())}
+    function = functions[address - auxiliary[AT_ENTRY]]
     with open(f"/proc/{thread}/mem", "r+b", buffering=0) as memory:
         os.pwrite(memory.fileno(), function.first_byte, address)
     ptrace(POKEUSER, thread, INSTRUCTION_POINTER, address)
