@@ -75,7 +75,7 @@ void end_exec(Exec** link, int status) {
   delete exec;
 }
 
-// The end of a child known by its pid; false if nobody knows it (yet).
+// Records the exit of a container or command. Returns false if none has this pid yet.
 bool child_ended(pid_t pid, int status) {
   for (Container* container = containers; container; container = container->next)
     if (container->pid == pid) return record_exit(*container, status), true;
