@@ -11,6 +11,7 @@
 #include "mk/api/editors/corev1.h"
 #include "mk/api/mirror.h"
 #include "mk/api/node_annotations.h"
+#include "mk/api/pod_references.h"
 #include "mk/api/upgrade_plan.h"
 #include "mk/api/views/authenticationv1.h"
 #include "mk/api/views/certificatesv1.h"
@@ -74,41 +75,6 @@ std::vector<std::string> forbidden_label_changes(api::Map<std::string_view> labe
   for (const auto& [key, value] : changed)
     if (label_forbidden(key)) out.emplace(key);
   return {out.begin(), out.end()};
-}
-
-bool has_driver_secret(corev1::Volume volume) {
-  return !volume.azure_file().secret_name().empty() || volume.cephfs().secret_ref() ||
-         volume.cinder().secret_ref() || volume.csi().node_publish_secret_ref() ||
-         volume.flex_volume().secret_ref() || volume.iscsi().secret_ref() || volume.rbd().secret_ref() ||
-         volume.scale_io().secret_ref() || volume.storageos().secret_ref();
-}
-
-// What a mirror pod must not name: the node could read it then.
-std::string_view forbidden_reference(corev1::PodSpec spec) {
-  if (!spec.service_account_name().empty()) return "a service account";
-  for (const auto volume : spec.volumes()) {
-    if (volume.secret()) return "secrets";
-    if (volume.config_map()) return "configmaps";
-    if (volume.persistent_volume_claim()) return "persistentvolumeclaims";
-    if (volume.projected()) return "projected volumes";
-    if (volume.ephemeral()) return "ephemeral volumes";
-    if (has_driver_secret(volume)) return "secrets";
-  }
-  if (!spec.image_pull_secrets().empty()) return "secrets";
-  if (!spec.resource_claims().empty()) return "resourceclaims";
-  for (const auto containers : {spec.containers(), spec.init_containers()}) {
-    for (const auto container : containers) {
-      for (const auto source : container.env_from()) {
-        if (source.secret_ref()) return "secrets";
-        if (source.config_map_ref()) return "configmaps";
-      }
-      for (const auto variable : container.env()) {
-        if (variable.value_from().secret_key_ref()) return "secrets";
-        if (variable.value_from().config_map_key_ref()) return "configmaps";
-      }
-    }
-  }
-  return "";
 }
 
 bool is_mirror(corev1::Pod pod) {
@@ -202,7 +168,8 @@ class NodeWrite {
                     api::kMirrorAnnotation, node_);
     if (!runs_here(pod))
       return refuse("node \"{}\" can only create pods with spec.nodeName set to itself", node_);
-    if (const auto what = forbidden_reference(pod.spec()); !what.empty())
+    // The node could read what its mirror pod names.
+    if (const auto what = api::forbidden_in_static_pod(pod); !what.empty())
       return refuse("node \"{}\" can not create pods that reference {}", node_, what);
     return check_mirror_owner(pod);
   }

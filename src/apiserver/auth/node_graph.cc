@@ -5,75 +5,25 @@
 
 #include "auth/node_authorizer.h"
 #include "mk/api/node_annotations.h"
-#include "mk/api/views/corev1.h"
+#include "mk/api/pod_references.h"
 
 namespace mk::apiserver {
 namespace {
 
-class References {
- public:
-  explicit References(std::string_view ns) : ns_(ns) {}
-  void add(std::string_view kind, std::string_view name) {
-    if (!name.empty()) keys.insert(fmt::format("{}/{}/{}", kind, ns_, name));
-  }
-
-  std::set<std::string> keys;
-
- private:
-  std::string_view ns_;
-};
-
-// `container` is a Container or an EphemeralContainer.
-void add_container(References& out, auto container) {
-  for (const auto source : container.env_from()) {
-    out.add("configmap", source.config_map_ref().name());
-    out.add("secret", source.secret_ref().name());
-  }
-  for (const auto variable : container.env()) {
-    out.add("configmap", variable.value_from().config_map_key_ref().name());
-    out.add("secret", variable.value_from().secret_key_ref().name());
-  }
-}
-
-void add_volume(References& out, std::string_view pod, api::corev1::Volume volume) {
-  for (const std::string_view name :
-       {volume.secret().secret_name(), volume.csi().node_publish_secret_ref().name(),
-        volume.azure_file().secret_name(), volume.flex_volume().secret_ref().name(),
-        volume.cephfs().secret_ref().name(), volume.rbd().secret_ref().name(),
-        volume.scale_io().secret_ref().name(), volume.iscsi().secret_ref().name(),
-        volume.storageos().secret_ref().name()})
-    out.add("secret", name);
-  out.add("configmap", volume.config_map().name());
-  out.add("persistentvolumeclaim", volume.persistent_volume_claim().claim_name());
-  if (volume.ephemeral()) out.add("persistentvolumeclaim", fmt::format("{}-{}", pod, volume.name()));
-  for (const auto source : volume.projected().sources()) {
-    out.add("secret", source.secret().name());
-    out.add("configmap", source.config_map().name());
-  }
-}
-
-void add_resource_claims(References& out, api::corev1::Pod pod) {
-  for (const auto claim : pod.spec().resource_claims()) out.add("resourceclaim", claim.resource_claim_name());
-  for (const auto status : pod.status().resource_claim_statuses())
-    out.add("resourceclaim", status.resource_claim_name());
-  out.add("resourceclaim", pod.status().extended_resource_claim_status().resource_claim_name());
-}
-
 std::set<std::string> references(api::corev1::Pod pod) {
-  References out(pod.metadata().ns());
-  out.add("pod", pod.metadata().name());
+  std::set<std::string> keys;
+  const auto add = [&](std::string_view kind, std::string_view name) {
+    if (!name.empty()) keys.insert(fmt::format("{}/{}/{}", kind, pod.metadata().ns(), name));
+  };
+  add("pod", pod.metadata().name());
   // A mirror pod is made by the node itself: what it claims to need proves nothing. Admission takes a pod
   // with an empty annotation for a mirror pod too.
-  if (pod.metadata().annotations().contains(api::kMirrorAnnotation)) return out.keys;
-  const auto spec = pod.spec();
-  out.add("serviceaccount", spec.service_account_name());
-  for (const auto secret : spec.image_pull_secrets()) out.add("secret", secret.name());
-  for (const auto container : spec.containers()) add_container(out, container);
-  for (const auto container : spec.init_containers()) add_container(out, container);
-  for (const auto container : spec.ephemeral_containers()) add_container(out, container);
-  for (const auto volume : spec.volumes()) add_volume(out, pod.metadata().name(), volume);
-  add_resource_claims(out, pod);
-  return std::move(out.keys);
+  if (pod.metadata().annotations().contains(api::kMirrorAnnotation)) return keys;
+  for (const auto& each : api::references_of(pod)) add(each.kind, each.name);
+  for (const auto status : pod.status().resource_claim_statuses())
+    add("resourceclaim", status.resource_claim_name());
+  add("resourceclaim", pod.status().extended_resource_claim_status().resource_claim_name());
+  return keys;
 }
 
 // Secrets of a persistent volume's driver: "ns/name".

@@ -1,5 +1,6 @@
 #include <fmt/core.h>
 
+#include "mk/api/pod_references.h"
 #include "mk/api/schema.h"
 #include "mk/api/validation.h"
 #include "mk/api/yaml_file.h"
@@ -48,36 +49,6 @@ void set_defaults(Json& pod) {
   }
 }
 
-// A static pod's node has no business with objects that others may read or change.
-std::string_view reference_in_container(corev1::Container container) {
-  for (const auto source : container.env_from()) {
-    if (source.secret_ref()) return "secrets";
-    if (source.config_map_ref()) return "configmaps";
-  }
-  for (const auto variable : container.env()) {
-    if (variable.value_from().secret_key_ref()) return "secrets";
-    if (variable.value_from().config_map_key_ref()) return "configmaps";
-  }
-  return {};
-}
-
-std::string_view reference_to_api(corev1::Pod pod) {
-  if (!pod.spec().service_account_name().empty() || !pod.spec().service_account().empty())
-    return "service accounts";
-  if (!pod.spec().image_pull_secrets().empty()) return "secrets";
-  if (!pod.spec().resource_claims().empty()) return "resourceclaims";
-  for (const auto volume : pod.spec().volumes()) {
-    if (volume.secret()) return "secrets";
-    if (volume.config_map()) return "configmaps";
-    if (volume.projected()) return "projected volumes";
-    if (volume.persistent_volume_claim()) return "persistentvolumeclaims";
-    if (volume.ephemeral()) return "ephemeral volumes";
-  }
-  for (const auto& container : all_containers(pod))
-    if (const auto what = reference_in_container(container.spec); !what.empty()) return what;
-  return {};
-}
-
 Result<void> check(corev1::Pod pod) {
   if (pod.api_version() != "v1" || pod.kind() != "Pod")
     return Error(Reason::kInvalid, fmt::format("a static pod must be a Pod of v1, not a {} of {}", pod.kind(),
@@ -91,7 +62,7 @@ Result<void> check(corev1::Pod pod) {
       return Error(Reason::kInvalid, "every container needs a name and an image");
   if (!pod.spec().ephemeral_containers().empty())
     return Error(Reason::kInvalid, "static pods cannot have ephemeral containers");
-  if (const auto what = reference_to_api(pod); !what.empty())
+  if (const auto what = api::forbidden_in_static_pod(pod); !what.empty())
     return Error(Reason::kInvalid,
                  fmt::format("static pods may not refer to {}: they run without the API", what));
   return ok();
