@@ -153,7 +153,7 @@ bool HttpExchange::send_now(std::string& head, std::vector<SharedBytes>& body) {
   return head.empty();
 }
 
-rt::Task<Result<void>> HttpExchange::respond(Response response) {
+rt::Task<Result<void>> Exchange::respond(Response response) {
   std::vector<SharedBytes> body;
   body.emplace_back(std::move(response.body));
   return respond(response.status, std::move(response.headers), std::move(body));

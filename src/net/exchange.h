@@ -25,7 +25,7 @@ class HttpExchange : public AccountedExchange,
   std::string certificate_chain() const override { return peer_certificates(connection_->stream().ssl()); }
   std::string asked_host() const override { return host_asked_for(connection_->stream().ssl()); }
 
-  rt::Task<Result<void>> respond(Response response) override;
+  using Exchange::respond;
   rt::Task<Result<void>> respond(int status, Headers headers, std::vector<SharedBytes> body) override;
   rt::Task<Result<std::unique_ptr<BodyWriter>>> start(int status, Headers headers) override;
   bool wants_websocket() const override;

@@ -107,12 +107,6 @@ rt::Task<Result<void>> Http2Exchange::wait_for_room(std::size_t queued_max) {
   co_return ok();
 }
 
-rt::Task<Result<void>> Http2Exchange::respond(Response response) {
-  std::vector<SharedBytes> body;
-  body.emplace_back(std::move(response.body));
-  return respond(response.status, std::move(response.headers), std::move(body));
-}
-
 rt::Task<Result<void>> Http2Exchange::respond(int status, Headers headers, std::vector<SharedBytes> body) {
   auto self = shared_from_this();
   auto charges = charge_output(body, session().queued());

@@ -66,7 +66,7 @@ class Exchange {
   // none was.
   virtual std::string client_certificate_error() const { return {}; }
 
-  virtual rt::Task<Result<void>> respond(Response response) = 0;
+  rt::Task<Result<void>> respond(Response response);
   // A whole body of shared buffers, sent without copying.
   virtual rt::Task<Result<void>> respond(int status, Headers headers, std::vector<SharedBytes> body) = 0;
   virtual rt::Task<Result<std::unique_ptr<BodyWriter>>> start(int status, Headers headers) = 0;

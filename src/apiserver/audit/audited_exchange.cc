@@ -39,10 +39,6 @@ class AuditedExchange final : public ForwardingExchange {
     inner().forget_request();
   }
 
-  rt::Task<Result<void>> respond(net::Response response) override {
-    read_answer(response.status, response.headers.get("Content-Type"), response.body);
-    return inner().respond(std::move(response));
-  }
   rt::Task<Result<void>> respond(int status, net::Headers headers, std::vector<SharedBytes> body) override {
     std::string whole;
     if (record_->event.wants_answer(status))

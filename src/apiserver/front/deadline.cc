@@ -24,9 +24,6 @@ class DeadlineExchange final : public ForwardingExchange {
   }
   bool expired() const { return expired_; }
 
-  rt::Task<Result<void>> respond(net::Response response) override {
-    return may_respond() ? inner().respond(std::move(response)) : discard_response<void>();
-  }
   rt::Task<Result<void>> respond(int status, net::Headers headers, std::vector<SharedBytes> body) override {
     return may_respond() ? inner().respond(status, std::move(headers), std::move(body))
                          : discard_response<void>();

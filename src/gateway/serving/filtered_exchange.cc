@@ -105,10 +105,6 @@ bool FilteredExchange::compresses(net::Headers& headers, std::optional<std::int6
   return true;
 }
 
-rt::Task<Result<void>> FilteredExchange::respond(net::Response response) {
-  return respond(response.status, std::move(response.headers), {SharedBytes(std::move(response.body))});
-}
-
 rt::Task<Result<void>> FilteredExchange::respond(int status, net::Headers headers,
                                                  std::vector<SharedBytes> body) {
   if (has_error_page(status)) return respond_with_error_page(status);

@@ -27,7 +27,7 @@ class FilteredExchange final : public net::Exchange {
   const std::optional<pki::CertificateInfo>& client_certificate() const override {
     return inner_->client_certificate();
   }
-  rt::Task<Result<void>> respond(net::Response response) override;
+  using net::Exchange::respond;
   rt::Task<Result<void>> respond(int status, net::Headers headers, std::vector<SharedBytes> body) override;
   rt::Task<Result<std::unique_ptr<net::BodyWriter>>> start(int status, net::Headers headers) override;
   bool wants_websocket() const override { return inner_->wants_websocket(); }
