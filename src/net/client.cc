@@ -18,6 +18,7 @@
 #include "mk/base/strings.h"
 #include "mk/base/url_parts.h"
 #include "mk/net/heartbeat.h"
+#include "mk/rt/descriptors.h"
 #include "multiplexer.h"
 #include "raw_stream.h"
 #include "websocket_stream.h"
@@ -426,10 +427,9 @@ rt::Task<> pass_on(BodyReader& from, BodyWriter& to) {
 }
 
 Result<LocalConnection> connect_locally(rt::Executor executor) {
-  int ends[2];
-  if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
-    return Error(Reason::kServiceUnavailable, std::string("cannot make a socket: ") + std::strerror(errno));
-  return LocalConnection{ends[0], make_fd_stream(rt::AsyncFd(std::move(executor), ends[1]))};
+  MK_ASSIGN(auto ends, rt::socket_pair());
+  return LocalConnection{ends.first.release(),
+                         make_fd_stream(rt::AsyncFd(std::move(executor), ends.second.release()))};
 }
 
 rt::Task<Result<std::unique_ptr<RawStream>>> connect_tcp(rt::Clock& clock, std::string host, int port,

@@ -2,15 +2,14 @@
 
 #include <sys/socket.h>
 
-#include <array>
 #include <boost/asio/redirect_error.hpp>
 #include <boost/asio/use_awaitable.hpp>
-#include <cstring>
 
 #include "connection.h"
 #include "listen.h"
 #include "mk/base/log.h"
 #include "mk/net/handover.h"
+#include "mk/rt/descriptors.h"
 #include "mk/rt/group.h"
 
 namespace mk::net {
@@ -52,14 +51,12 @@ class HttpServerImpl : public DrainableHttpServer {
 
   Result<UniqueFd> connect_in_process(pki::CertificateInfo client) override {
     if (!acceptor_->is_open()) return Error(Reason::kServiceUnavailable, "the server has stopped");
-    std::array<int, 2> ends{};
-    if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends.data()) != 0)
-      return Error(Reason::kServiceUnavailable, std::string("cannot make a socket: ") + std::strerror(errno));
+    MK_ASSIGN(auto ends, rt::socket_pair());
     auto connection = std::make_shared<Connection>(
-        shared_, Socket(acceptor_->get_executor(), asio::ip::tcp::v4(), ends[1]));
+        shared_, Socket(acceptor_->get_executor(), asio::ip::tcp::v4(), ends.second.release()));
     connection->set_client(std::move(client));
     group_.spawn_contained("network", "HTTP connection", Connection::serve(std::move(connection)));
-    return UniqueFd(ends[0]);
+    return std::move(ends.first);
   }
 
   void set_edge_options(EdgeOptions options) override { shared_->edge = std::move(options); }

@@ -25,6 +25,7 @@
 #include "mk/base/user_namespace.h"
 #include "mk/base/wait_status.h"
 #include "mk/host/cgroup_evacuation.h"
+#include "mk/rt/descriptors.h"
 #include "network_helper.h"
 #include "private_mounts.h"
 #include "subordinate_ids.h"
@@ -69,11 +70,8 @@ class Launcher {
     if (has_node()) {
       MK_ASSIGN(cgroup, enter_delegated_cgroup());
     }
-    std::array<int, 2> ends{-1, -1};
-    if (::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends.data()) != 0)
-      return Error(Reason::kInternalError, std::string("cannot create a socket: ") + std::strerror(errno));
-    socket_ = UniqueFd(ends[0]);
-    UniqueFd theirs(ends[1]);
+    UniqueFd theirs;
+    MK_ASSIGN(std::tie(socket_, theirs), rt::socket_pair(SOCK_SEQPACKET));
     MK_ASSIGN(child_, fork_dependent(CLONE_NEWUSER | (has_node() ? kNodeNamespaces : 0)));
     if (child_ == 0) {
       socket_.reset();

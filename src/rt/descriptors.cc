@@ -1,7 +1,6 @@
 #include "mk/rt/descriptors.h"
 
-#include <sys/socket.h>
-
+#include <array>
 #include <cerrno>
 #include <cstring>
 
@@ -25,10 +24,21 @@ struct DescriptorMessage {
 
 }  // namespace
 
+Result<std::pair<UniqueFd, UniqueFd>> socket_pair(int type) {
+  std::array<int, 2> ends{};
+  if (::socketpair(AF_UNIX, type | SOCK_CLOEXEC, 0, ends.data()) != 0)
+    return Error(Reason::kServiceUnavailable, std::string("cannot create a socket: ") + std::strerror(errno));
+  return std::pair(UniqueFd(ends[0]), UniqueFd(ends[1]));
+}
+
 bool send_descriptors(int socket, char byte, const std::vector<int>& descriptors) {
+  return send_packet(socket, {&byte, 1}, descriptors);
+}
+
+bool send_packet(int socket, std::string_view packet, const std::vector<int>& descriptors) {
   MK_ASSERT(descriptors.size() <= kPassedMax);
   DescriptorMessage message;
-  message.byte = byte;
+  message.data = {const_cast<char*>(packet.data()), packet.size()};
   const std::size_t size = descriptors.size() * sizeof(int);
   cmsghdr* const rights = CMSG_FIRSTHDR(&message.header);
   rights->cmsg_level = SOL_SOCKET;
@@ -36,7 +46,7 @@ bool send_descriptors(int socket, char byte, const std::vector<int>& descriptors
   rights->cmsg_len = CMSG_LEN(size);
   if (size > 0) std::memcpy(CMSG_DATA(rights), descriptors.data(), size);
   message.header.msg_controllen = size > 0 ? CMSG_SPACE(size) : 0;
-  return ::sendmsg(socket, &message.header, MSG_NOSIGNAL) == 1;
+  return ::sendmsg(socket, &message.header, MSG_NOSIGNAL) == std::ssize(packet);
 }
 
 std::optional<ReceivedDescriptors> receive_descriptors(int socket) {

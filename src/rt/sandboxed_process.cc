@@ -59,11 +59,10 @@ Result<std::unique_ptr<SandboxedProcess>> SandboxedProcess::start(const Sandboxe
                                                                   const std::vector<int>& descriptors,
                                                                   const std::vector<std::string>& arguments,
                                                                   std::vector<std::string> environment) {
-  std::array<int, 2> ends{-1, -1};
-  const bool has_pair = ::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends.data()) == 0;
-  UniqueFd ours(ends[0]), theirs(ends[1]);
-  if (!has_pair || !send_descriptors(ours.get(), 0, descriptors))
-    return Error(Reason::kInternalError, std::string("cannot create a socket for mk-") +
+  UniqueFd ours, theirs;
+  MK_ASSIGN(std::tie(ours, theirs), socket_pair());
+  if (!send_descriptors(ours.get(), 0, descriptors))
+    return Error(Reason::kInternalError, std::string("cannot pass descriptors to mk-") +
                                              program.sandbox.name + ": " + std::strerror(errno));
   std::unique_ptr<SandboxedProcess> out(new SandboxedProcess(std::move(ours)));
   if (!g_has_sandboxed_verbs) {

@@ -14,6 +14,7 @@
 #include "mk/base/strings.h"
 #include "mk/base/sys.h"
 #include "mk/host/fs.h"
+#include "mk/rt/descriptors.h"
 
 namespace mk::runtime {
 namespace {
@@ -113,19 +114,8 @@ struct ConsoleSocket {
   // After runc has succeeded, the terminal is there.
   UniqueFd take() {
     const UniqueFd connection(::accept4(socket.get(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK));
-    char data[64];
-    iovec part{data, sizeof data};
-    alignas(cmsghdr) char control[CMSG_SPACE(sizeof(int))];
-    msghdr header{};
-    header.msg_iov = &part;
-    header.msg_iovlen = 1;
-    header.msg_control = control;
-    header.msg_controllen = sizeof control;
-    int fd = -1;
-    if (connection && ::recvmsg(connection.get(), &header, MSG_CMSG_CLOEXEC) > 0)
-      if (const cmsghdr* item = CMSG_FIRSTHDR(&header); item && item->cmsg_type == SCM_RIGHTS)
-        std::memcpy(&fd, CMSG_DATA(item), sizeof fd);
-    return UniqueFd(fd);
+    auto message = rt::receive_descriptors(connection.get());
+    return message && !message->descriptors.empty() ? std::move(message->descriptors[0]) : UniqueFd();
   }
 };
 

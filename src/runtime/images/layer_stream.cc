@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "mk/rt/descriptors.h"
 #include "mk/rt/frames.h"
 #include "names/runtime.h"
 
@@ -31,12 +32,10 @@ Result<void> LayerStream::restart() {
 }
 
 bool LayerStream::begin() {
-  int ends[2];
-  if (std::chrono::steady_clock::now() - first_byte_ >= head_time_max_ ||
-      ::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
-    return false;
-  sender_ = UniqueFd(ends[0]);
-  receiver_ = UniqueFd(ends[1]);
+  if (std::chrono::steady_clock::now() - first_byte_ >= head_time_max_) return false;
+  auto ends = rt::socket_pair();
+  if (!ends.ok()) return false;
+  std::tie(sender_, receiver_) = std::move(ends).value();
   if (!slots_.try_acquire()) return false;
   try {
     unpacked_ = std::async(std::launch::async, &LayerStream::run_unpack, this, verdict_.get_future().share());

@@ -7,6 +7,7 @@
 #include <optional>
 
 #include "mk/base/sys.h"
+#include "mk/rt/descriptors.h"
 #include "supervisor/protocol.h"
 
 namespace mk::runtime {
@@ -53,24 +54,6 @@ std::optional<std::pair<std::vector<std::string>, UniqueFd>> receive(int socket)
   for (const char* field = data; field < data + got; field += std::strlen(field) + 1)
     out.first.emplace_back(field);
   return out;
-}
-
-bool send(int socket, const std::string& packet, const std::vector<int>& fds) {
-  iovec part{const_cast<char*>(packet.data()), packet.size()};
-  msghdr header{};
-  header.msg_iov = &part;
-  header.msg_iovlen = 1;
-  alignas(cmsghdr) char control[CMSG_SPACE(supervisor::kDescriptorsMax * sizeof(int))] = {};
-  if (!fds.empty()) {
-    header.msg_control = control;
-    header.msg_controllen = CMSG_SPACE(fds.size() * sizeof(int));
-    cmsghdr* item = CMSG_FIRSTHDR(&header);
-    item->cmsg_level = SOL_SOCKET;
-    item->cmsg_type = SCM_RIGHTS;
-    item->cmsg_len = CMSG_LEN(fds.size() * sizeof(int));
-    std::memcpy(CMSG_DATA(item), fds.data(), fds.size() * sizeof(int));
-  }
-  return ::sendmsg(socket, &header, MSG_NOSIGNAL) >= 0;
 }
 
 }  // namespace
@@ -157,7 +140,7 @@ rt::Task<Result<PodLink::Answer>> PodLink::request(std::vector<std::string> fiel
   if (packet.size() > supervisor::kMessageMax)
     co_return Error(Reason::kInvalid, "a name or path is too long");
   state->waiting[number];
-  if (!send(state->socket.native(), packet, fds)) {
+  if (!rt::send_packet(state->socket.native(), packet, fds)) {
     state->waiting.erase(number);
     co_return gone();
   }
