@@ -61,6 +61,12 @@ std::string reserved_for(const Object& volume) {
   return std::string(ref.ns()) + "/" + std::string(ref.name());
 }
 
+bool has_same_mode(const Object& claim, const Object& volume) {
+  constexpr auto kDefault = corev1::PersistentVolumeMode::kFilesystem;
+  return corev1::PersistentVolumeClaim(claim).spec().volume_mode().value_or(kDefault).text() ==
+         corev1::PersistentVolume(volume).spec().volume_mode().value_or(kDefault).text();
+}
+
 namespace {
 
 // `any_class`: whoever reserved the volume has decided about that.
@@ -69,16 +75,7 @@ std::string misfit(const Object& claim, const Object& volume, bool any_class) {
       corev1::PersistentVolumeClaim(claim).spec().resources().requests()["storage"].value_or(Quantity()))
     return "requested PV is too small";
   if (!any_class && class_of(claim) != class_of(volume)) return "storageClassName does not match";
-  if (corev1::PersistentVolumeClaim(claim)
-          .spec()
-          .volume_mode()
-          .value_or(corev1::PersistentVolumeMode::kFilesystem)
-          .text() != corev1::PersistentVolume(volume)
-                         .spec()
-                         .volume_mode()
-                         .value_or(corev1::PersistentVolumeMode::kFilesystem)
-                         .text())
-    return "incompatible volumeMode";
+  if (!has_same_mode(claim, volume)) return "incompatible volumeMode";
   const auto offered = corev1::PersistentVolume(volume).spec().access_modes();
   for (const auto mode : corev1::PersistentVolumeClaim(claim).spec().access_modes()) {
     if (!offered.contains(mode)) return "incompatible accessMode";

@@ -53,6 +53,7 @@ bool refers_to(const Object& volume, const Object& claim);
 // "namespace/name" of the claim that the volume's claimRef names; "": none.
 std::string reserved_for(const Object& volume);
 
+bool has_same_mode(const Object& claim, const Object& volume);
 // Big enough, of the same mode and class, with all access modes asked for: what also a volume that a user
 // named for the claim must be. "" or why not.
 std::string mismatch(const Object& claim, const Object& volume);

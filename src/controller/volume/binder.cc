@@ -272,15 +272,7 @@ rt::Task<Result<void>> VolumeBinder::reconcile_volume(Object volume) {
   if (volume_name(claim) == volume.name())
     co_return co_await set_volume_phase(volume, corev1::PersistentVolumePhase::kBound);
   if (volume_name(claim).empty()) {
-    if (corev1::PersistentVolumeClaim(claim)
-            .spec()
-            .volume_mode()
-            .value_or(corev1::PersistentVolumeMode::kFilesystem)
-            .text() != corev1::PersistentVolume(volume)
-                           .spec()
-                           .volume_mode()
-                           .value_or(corev1::PersistentVolumeMode::kFilesystem)
-                           .text()) {
+    if (!api::volume::has_same_mode(claim, volume)) {
       const auto message = "Cannot bind PersistentVolume \"" + std::string(volume.name()) +
                            "\" to PersistentVolumeClaim \"" + std::string(claim.name()) +
                            "\" due to incompatible volumeMode.";
