@@ -57,6 +57,12 @@ References references_of(corev1::Pod pod) {
   return out;
 }
 
+References references_of(corev1::Container container) {
+  References out;
+  add_container(out, container);
+  return out;
+}
+
 std::string forbidden_in_static_pod(corev1::Pod pod) {
   if (!pod.spec().service_account().empty()) return "serviceaccounts";  // a manifest may have the old field
   if (const auto all = references_of(pod); !all.empty()) return std::string(all.front().kind) + "s";

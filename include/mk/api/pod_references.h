@@ -16,6 +16,8 @@ struct PodReference {
 
 // The objects of its namespace that a pod's spec names, and that its node must therefore read.
 std::vector<PodReference> references_of(corev1::Pod pod);
+// The Secrets and ConfigMaps that a container's variables come from.
+std::vector<PodReference> references_of(corev1::Container container);
 
 // What a static pod or its mirror pod uses although it must not, such as "secrets". Empty if there is none.
 std::string forbidden_in_static_pod(corev1::Pod pod);

@@ -6,6 +6,7 @@
 #include <set>
 
 #include "env/env_file.h"
+#include "mk/api/pod_references.h"
 #include "mk/base/strings.h"
 #include "view/owned.h"
 
@@ -219,19 +220,9 @@ std::map<std::string, std::string> object_data(const api::Object& object) {
 std::vector<std::string> referenced_objects(corev1::Container container) {
   std::vector<std::string> out;
   std::set<std::string> seen;
-  const auto add = [&](auto ref, std::string_view kind) {
-    if (!ref) return;
-    std::string key = fmt::format("{}/{}", kind, ref.name());
-    if (seen.insert(key).second) out.push_back(std::move(key));
-  };
-  for (const auto source : container.env_from()) {
-    add(source.config_map_ref(), "configmaps");
-    add(source.secret_ref(), "secrets");
-  }
-  for (const auto variable : container.env()) {
-    add(variable.value_from().config_map_key_ref(), "configmaps");
-    add(variable.value_from().secret_key_ref(), "secrets");
-  }
+  for (const auto& each : api::references_of(container))
+    if (std::string key = fmt::format("{}s/{}", each.kind, each.name); seen.insert(key).second)
+      out.push_back(std::move(key));
   return out;
 }
 

@@ -1,5 +1,6 @@
 #include "offline/node_state.h"
 
+#include "mk/api/pod_references.h"
 #include "mk/api/resource.h"
 #include "mk/base/log.h"
 #include "mk/instance/data_directory.h"
@@ -183,17 +184,11 @@ class RecordingClient final : public client::Client {
         if (!name.empty()) wanted.emplace(resource, api::Key(std::string(ns), std::string(name)));
       };
       want({"node.k8s.io", "v1", "runtimeclasses"}, "", pod.text_at("spec.runtimeClassName"));
-      for (const char* containers : {"spec.initContainers", "spec.containers"})
-        for (const api::Json& container : api::list(pod.json(), containers)) {
-          for (const api::Json& source : api::list(container, "envFrom")) {
-            want(api::resources::kConfigMaps, pod.ns(), api::str(source, "configMapRef.name"));
-            want(api::resources::kSecrets, pod.ns(), api::str(source, "secretRef.name"));
-          }
-          for (const api::Json& variable : api::list(container, "env")) {
-            want(api::resources::kConfigMaps, pod.ns(), api::str(variable, "valueFrom.configMapKeyRef.name"));
-            want(api::resources::kSecrets, pod.ns(), api::str(variable, "valueFrom.secretKeyRef.name"));
-          }
-        }
+      const auto spec = api::corev1::Pod(pod).spec();
+      for (const auto containers : {spec.init_containers(), spec.containers()})
+        for (const auto container : containers)
+          for (const auto& [kind, name] : api::references_of(container))
+            want(kind == "secret" ? api::resources::kSecrets : api::resources::kConfigMaps, pod.ns(), name);
     }
     for (const auto& each : wanted) (void)co_await get(each.first, each.second);
   }
