@@ -121,21 +121,6 @@ std::vector<X509Ptr> read_certificates(std::string_view pem) {
   return recent.get(pem, decode_certificates);
 }
 
-std::string pem_content(std::string_view pem) {
-  const Bio bio = memory_bio(pem);
-  char *name = nullptr, *header = nullptr;
-  unsigned char* data = nullptr;
-  long size = 0;
-  std::string out;
-  if (PEM_read_bio(bio.get(), &name, &header, &data, &size) == 1)
-    out.assign(reinterpret_cast<const char*>(data), static_cast<std::size_t>(size));
-  OPENSSL_free(name);
-  OPENSSL_free(header);
-  OPENSSL_free(data);
-  ERR_clear_error();
-  return out;
-}
-
 const EVP_MD* digest_for(EVP_PKEY* key) {
   return EVP_PKEY_is_a(key, "ED25519") || EVP_PKEY_is_a(key, "ED448") ? nullptr : EVP_sha256();
 }

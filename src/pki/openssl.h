@@ -46,9 +46,6 @@ const EVP_MD* digest_for(EVP_PKEY* key);
 // SHA-256, and the signature in DER.
 bool signature_holds(EVP_PKEY* key, std::string_view text, std::string_view signature);
 
-// What the first block of PEM text holds, undecoded; "" when there is none.
-std::string pem_content(std::string_view pem);
-
 std::string key_to_pem(EVP_PKEY* key);
 std::string public_to_pem(EVP_PKEY* key);
 std::string public_to_der(EVP_PKEY* key);

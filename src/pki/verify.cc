@@ -3,6 +3,7 @@
 
 #include "mk/base/strings.h"
 #include "mk/pki/certificate.h"
+#include "mk/pki/public_key.h"
 #include "names.h"
 #include "openssl.h"
 
@@ -126,7 +127,8 @@ bool key_matches(const KeyPair& pair) {
   const auto chain = read_certificates(pair.certificate_pem);
   if (chain.empty()) return false;
   // Usually enough, and much quicker than to read the key.
-  if (pem_content(pair.key_pem).ends_with(public_bits(chain.front().get()))) return true;
+  const auto blocks = pem_blocks(pair.key_pem);
+  if (!blocks.empty() && blocks.front().content.ends_with(public_bits(chain.front().get()))) return true;
   const Key key = read_private_key(pair.key_pem);
   const bool matches = key && X509_check_private_key(chain.front().get(), key.get()) == 1;
   ERR_clear_error();
