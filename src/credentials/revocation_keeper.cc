@@ -50,11 +50,6 @@ instance::Revocations revocations_in(const api::Objects& secrets) {
   return out;
 }
 
-Result<void> unless_gone(Result<api::Object> deleted) {
-  return deleted.ok() || deleted.error().is(Reason::kNotFound) ? ok()
-                                                               : Result<void>(std::move(deleted).error());
-}
-
 }  // namespace
 
 rt::Task<Result<void>> RevocationKeeper::start(apiserver::ApiServer& api, client::Client& admin) {
@@ -89,7 +84,7 @@ rt::Task<Result<void>> RevocationKeeper::reapply() {
                co_await admin_->list(api::resources::kSecrets, "kube-system", client::ListOptions()));
   for (const api::Object& secret : secrets.items)
     if (std::ranges::count(known.deleted_bootstrap_tokens, secret.uid()) > 0)
-      MK_CO_TRY(unless_gone(
+      MK_CO_TRY(client::ignore_not_found(
           co_await admin_->remove(api::resources::kSecrets, secret.key(), client::DeleteOptions())));
   // A webhook may refuse to annotate a volume, so the successors come after all that shuts a machine out.
   apiserver::NodeNames names(*admin_, *process_.clock);
@@ -128,9 +123,10 @@ rt::Task<Result<void>> RevocationKeeper::reapply_removal(std::string node,
   if (former.ok() && apiserver::read_node_claim(*former).server != 0 && removal.successor.contains("server"))
     MK_CO_TRY(co_await put_secret(claim, removal.successor));
   else
-    MK_CO_TRY(unless_gone(co_await admin_->remove(api::resources::kSecrets, claim, client::DeleteOptions())));
+    MK_CO_TRY(client::ignore_not_found(
+        co_await admin_->remove(api::resources::kSecrets, claim, client::DeleteOptions())));
   if (removal.successor.empty())
-    MK_CO_TRY(unless_gone(
+    MK_CO_TRY(client::ignore_not_found(
         co_await admin_->remove(api::resources::kNodes, api::Key("", node), client::DeleteOptions())));
   co_return co_await put_secret(removed, std::move(removal.removed));
 }

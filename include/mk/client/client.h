@@ -100,4 +100,11 @@ class Client {
                                                    DeleteOptions options) = 0;
 };
 
+// For a write whose purpose is also met if the object no longer exists.
+template <class T>
+Result<void> ignore_not_found(Result<T> written) {
+  if (written.ok() || written.error().is(Reason::kNotFound)) return ok();
+  return std::move(written).error();
+}
+
 }  // namespace mk::client

@@ -236,9 +236,7 @@ rt::Task<Result<void>> Definitions::settle_names(Object definition) {
 rt::Task<Result<void>> Definitions::write(std::string name, Registry::Change change) {
   WriteContext writing = own_write(table_.find(kDefinitions), api::Key("", name), *clock_);
   writing.subresource = "status";
-  auto written = co_await registry_->modify(writing, std::move(change));
-  if (written.ok() || written.error().is(Reason::kNotFound)) co_return ok();
-  co_return std::move(written).error();
+  co_return client::ignore_not_found(co_await registry_->modify(writing, std::move(change)));
 }
 
 // The objects go first; the last to go wakes us again.

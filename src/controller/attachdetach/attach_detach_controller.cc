@@ -409,10 +409,9 @@ rt::Task<Result<void>> AttachDetachController::tell_node(api::Key key, const std
   if (leaving.empty() &&
       corev1::Node(change).status().volumes_attached() == corev1::Node(node).status().volumes_attached())
     co_return ok();
-  auto told = co_await client().patch(api::resources::kNodes, key, "status", client::PatchType::kMerge,
-                                      draft.patch(), client::WriteOptions());
-  if (told.ok() || told.error().is(Reason::kNotFound)) co_return ok();
-  co_return std::move(told).error();
+  co_return client::ignore_not_found(co_await client().patch(api::resources::kNodes, key, "status",
+                                                             client::PatchType::kMerge, draft.patch(),
+                                                             client::WriteOptions()));
 }
 
 }  // namespace mk::controller

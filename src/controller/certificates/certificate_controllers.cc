@@ -48,10 +48,8 @@ Object access_review(certificates::Request csr, const std::string& subresource) 
 }
 
 rt::Task<Result<void>> write(client::Client& client, Object csr, std::string subresource) {
-  auto done =
-      co_await client.update(kRequests, std::move(csr), std::move(subresource), client::WriteOptions());
-  if (done.ok() || done.error().is(Reason::kNotFound)) co_return ok();
-  co_return std::move(done).error();
+  co_return client::ignore_not_found(
+      co_await client.update(kRequests, std::move(csr), std::move(subresource), client::WriteOptions()));
 }
 
 }  // namespace

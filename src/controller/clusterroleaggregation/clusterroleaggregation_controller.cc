@@ -79,9 +79,8 @@ rt::Task<Result<void>> ClusterRoleAggregationController::reconcile(api::Key key)
   if (!role || role.deleting() || !rbacv1::ClusterRole(role).aggregation_rule()) co_return ok();
   auto changed = with_aggregated_rules(role, roles_.all());
   if (rules_of(changed) == rules_of(role)) co_return ok();
-  auto done = co_await client().update(kClusterRoles, std::move(changed), "", client::WriteOptions());
-  if (done.ok() || done.error().is(Reason::kNotFound)) co_return ok();
-  co_return std::move(done).error();
+  co_return client::ignore_not_found(
+      co_await client().update(kClusterRoles, std::move(changed), "", client::WriteOptions()));
 }
 
 }  // namespace mk::controller

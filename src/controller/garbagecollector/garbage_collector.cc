@@ -322,10 +322,9 @@ rt::Task<Result<void>> GarbageCollector::unblock_cycle(Node node) {
   api::Draft<api::AnyObject> changed(*live);
   changed.metadata().owner_references().for_each(
       [](auto, auto owner) { owner.block_owner_deletion().set(false); });
-  auto done = co_await client_for(node.resource)
-                  .update(node.resource->gvr, changed.finish(), "", client::WriteOptions());
-  if (done.ok() || done.error().is(Reason::kNotFound)) co_return ok();
-  co_return std::move(done).error();
+  co_return client::ignore_not_found(
+      co_await client_for(node.resource)
+          .update(node.resource->gvr, changed.finish(), "", client::WriteOptions()));
 }
 
 rt::Task<Result<void>> GarbageCollector::drop_references(Node node, std::vector<std::string> owners) {
@@ -341,10 +340,9 @@ rt::Task<Result<void>> GarbageCollector::drop_references(Node node, std::vector<
     return std::ranges::binary_search(owners, reference.uid());
   };
   if (!api::erase_elements(changed.metadata().owner_references(), is_dropped)) co_return ok();
-  auto done = co_await client_for(node.resource)
-                  .update(node.resource->gvr, changed.finish(), "", client::WriteOptions());
-  if (done.ok() || done.error().is(Reason::kNotFound)) co_return ok();
-  co_return std::move(done).error();
+  co_return client::ignore_not_found(
+      co_await client_for(node.resource)
+          .update(node.resource->gvr, changed.finish(), "", client::WriteOptions()));
 }
 
 rt::Task<Result<void>> GarbageCollector::drop_finalizer(Node node, std::string finalizer) {
@@ -363,9 +361,8 @@ rt::Task<Result<void>> GarbageCollector::remove(Node node, std::string version, 
   options.uid = node.uid;
   options.resource_version = std::move(version);
   options.propagation = std::move(propagation);
-  auto gone = co_await client_for(node.resource).remove(node.resource->gvr, node.key, std::move(options));
-  if (gone.ok() || gone.error().is(Reason::kNotFound)) co_return ok();
-  co_return std::move(gone).error();
+  co_return client::ignore_not_found(
+      co_await client_for(node.resource).remove(node.resource->gvr, node.key, std::move(options)));
 }
 
 }  // namespace mk::controller

@@ -155,10 +155,8 @@ void Controller::report_fault(const api::Key& key, const Error& fault) {
 rt::Task<Result<void>> Controller::write_status(api::Gvr resource, api::Object before, api::Object changed) {
   const auto wanted = api::AnyObject(changed).status().as_value();
   if (!wanted || wanted == api::AnyObject(before).status().as_value()) co_return ok();
-  auto done =
-      co_await client().update(std::move(resource), std::move(changed), "status", client::WriteOptions());
-  if (done.ok() || done.error().is(Reason::kNotFound)) co_return ok();
-  co_return std::move(done).error();
+  co_return client::ignore_not_found(
+      co_await client().update(std::move(resource), std::move(changed), "status", client::WriteOptions()));
 }
 
 rt::Task<Result<void>> Controller::remove_at(rt::WallTime when, api::Gvr resource, api::Object object) {
@@ -168,9 +166,8 @@ rt::Task<Result<void>> Controller::remove_at(rt::WallTime when, api::Gvr resourc
   }
   client::DeleteOptions options;
   options.uid = object.uid();
-  auto gone = co_await client().remove(std::move(resource), object.key(), std::move(options));
-  if (gone.ok() || gone.error().is(Reason::kNotFound)) co_return ok();
-  co_return std::move(gone).error();
+  co_return client::ignore_not_found(
+      co_await client().remove(std::move(resource), object.key(), std::move(options)));
 }
 
 void Controller::event(const api::Object& about, std::string type, std::string reason, std::string message) {

@@ -11,9 +11,7 @@ rt::Task<Result<void>> delete_disrupted(client::Client& client, api::Object pod,
   if (!noted.ok() && !noted.error().is(Reason::kNotFound)) co_return std::move(noted).error();
   client::DeleteOptions options;
   options.uid = pod.uid();
-  auto gone = co_await client.remove(pods, pod.key(), std::move(options));
-  if (gone.ok() || gone.error().is(Reason::kNotFound)) co_return ok();
-  co_return std::move(gone).error();
+  co_return client::ignore_not_found(co_await client.remove(pods, pod.key(), std::move(options)));
 }
 
 }  // namespace mk::controller

@@ -14,9 +14,8 @@ rt::Task<Result<void>> write_finalizer(client::Client& client, api::Gvr resource
   const auto names = changed.metadata().finalizers();
   api::erase_elements(names, [name](std::string_view other) { return other == name; });
   if (present) names.append().set(name);
-  auto done = co_await client.update(std::move(resource), changed.finish(), "", client::WriteOptions());
-  if (done.ok() || done.error().is(Reason::kNotFound)) co_return ok();
-  co_return std::move(done).error();
+  co_return client::ignore_not_found(
+      co_await client.update(std::move(resource), changed.finish(), "", client::WriteOptions()));
 }
 
 }  // namespace mk::controller

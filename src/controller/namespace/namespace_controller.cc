@@ -103,9 +103,8 @@ rt::Task<Result<void>> NamespaceController::publish(api::Key key, Remains remain
   if (!ns) co_return ok();
   auto updated = nslifecycle::with_conditions(ns, remains, clock().now());
   if (!updated) co_return ok();
-  auto done = co_await client().update(kNamespaces, std::move(updated), "status", client::WriteOptions());
-  if (done.ok() || done.error().is(Reason::kNotFound)) co_return ok();
-  co_return std::move(done).error();
+  co_return client::ignore_not_found(
+      co_await client().update(kNamespaces, std::move(updated), "status", client::WriteOptions()));
 }
 
 rt::Task<Result<void>> NamespaceController::finalize(api::Key key) {
@@ -117,9 +116,8 @@ rt::Task<Result<void>> NamespaceController::finalize(api::Key key) {
   }
   if (!live->deleting()) co_return ok();
   api::Object emptied(nslifecycle::without_finalizer(*live));
-  auto done = co_await client().update(kNamespaces, std::move(emptied), "finalize", client::WriteOptions());
-  if (done.ok() || done.error().is(Reason::kNotFound)) co_return ok();
-  co_return std::move(done).error();
+  co_return client::ignore_not_found(
+      co_await client().update(kNamespaces, std::move(emptied), "finalize", client::WriteOptions()));
 }
 
 }  // namespace mk::controller

@@ -114,10 +114,8 @@ rt::Task<Result<void>> NodeIpamController::reconcile(api::Key key) {
   patch.metadata().uid().set(node.uid());
   patch.spec().pod_cidr().set(ranges.front().str());
   for (const auto& range : ranges) patch.spec().pod_cidrs().append().set(range.str());
-  auto done = co_await client().patch(api::resources::kNodes, key, "", client::PatchType::kMerge,
-                                      patch.patch(), client::WriteOptions());
-  if (done.ok() || done.error().is(Reason::kNotFound)) co_return ok();
-  co_return std::move(done).error();
+  co_return client::ignore_not_found(co_await client().patch(
+      api::resources::kNodes, key, "", client::PatchType::kMerge, patch.patch(), client::WriteOptions()));
 }
 
 }  // namespace mk::controller

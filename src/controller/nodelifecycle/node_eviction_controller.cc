@@ -98,10 +98,8 @@ rt::Task<Result<void>> NodeEvictionController::write_taints(api::Object node,
   if (node_health::eviction_of(node) == eviction) co_return ok();
   auto updated = node_health::with_corrected_taints(node, eviction, clock().now());
   if (!updated) co_return ok();
-  auto done =
-      co_await client().update(api::resources::kNodes, std::move(updated), "", client::WriteOptions());
-  if (done.ok() || done.error().is(Reason::kNotFound)) co_return ok();
-  co_return std::move(done).error();
+  co_return client::ignore_not_found(
+      co_await client().update(api::resources::kNodes, std::move(updated), "", client::WriteOptions()));
 }
 
 }  // namespace mk::controller

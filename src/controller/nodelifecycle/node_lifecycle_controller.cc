@@ -108,9 +108,8 @@ rt::Task<Result<void>> NodeLifecycleController::write_taints(api::Key key) {
   if (!node || node.deleting()) co_return ok();
   auto updated = node_health::with_corrected_taints(node, node_health::eviction_of(node), clock().now());
   if (!updated) co_return ok();
-  auto done = co_await client().update(kNodes, std::move(updated), "", client::WriteOptions());
-  if (done.ok() || done.error().is(Reason::kNotFound)) co_return ok();
-  co_return std::move(done).error();
+  co_return client::ignore_not_found(
+      co_await client().update(kNodes, std::move(updated), "", client::WriteOptions()));
 }
 
 }  // namespace mk::controller

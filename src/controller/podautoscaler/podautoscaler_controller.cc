@@ -64,9 +64,8 @@ rt::Task<Result<void>> PodAutoscalerController::reconcile(api::Key key) {
   if (api::same_content(look.after, autoscaler)) co_return ok();
   api::Object changed(std::move(look.after));
   const client::WriteOptions options;
-  auto written = co_await client().update(kAutoscalers, std::move(changed), "status", options);
-  if (written.ok() || written.error().is(Reason::kNotFound)) co_return ok();
-  co_return std::move(written).error();
+  co_return client::ignore_not_found(
+      co_await client().update(kAutoscalers, std::move(changed), "status", options));
 }
 
 Result<api::ResourceInfo> PodAutoscalerController::target_of(

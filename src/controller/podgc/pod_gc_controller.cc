@@ -106,9 +106,7 @@ rt::Task<Result<void>> PodGcController::remove(api::Object pod) {
   client::DeleteOptions options;
   options.uid = pod.uid();
   options.grace_period_seconds = 0;
-  auto gone = co_await client().remove(kPods, pod.key(), std::move(options));
-  if (gone.ok() || gone.error().is(Reason::kNotFound)) co_return ok();
-  co_return std::move(gone).error();
+  co_return client::ignore_not_found(co_await client().remove(kPods, pod.key(), std::move(options)));
 }
 
 }  // namespace mk::controller

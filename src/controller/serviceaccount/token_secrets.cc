@@ -78,9 +78,7 @@ rt::Task<Result<void>> TokenSecrets::reconcile(api::Key key) {
   if (!account) {
     client::DeleteOptions options;
     options.uid = secret.uid();
-    auto gone = co_await client().remove(kSecrets, key, std::move(options));
-    if (gone.ok() || gone.error().is(Reason::kNotFound)) co_return ok();
-    co_return std::move(gone).error();
+    co_return client::ignore_not_found(co_await client().remove(kSecrets, key, std::move(options)));
   }
   std::map<std::string, std::string> wanted{{"ca.crt", context().options.ca_pem}, {"namespace", key.ns}};
   wanted["token"] = data_of(secret, "token");

@@ -34,9 +34,7 @@ rt::Task<Result<void>> TtlAfterFinishedController::reconcile(api::Key key) {
   options.uid = live->uid();
   options.resource_version = live->resource_version();
   options.propagation = "Foreground";
-  const auto gone = co_await client().remove(kJobs, key, std::move(options));
-  if (gone.ok() || gone.error().is(Reason::kNotFound)) co_return ok();
-  co_return gone.error();
+  co_return client::ignore_not_found(co_await client().remove(kJobs, key, std::move(options)));
 }
 
 }  // namespace mk::controller

@@ -221,9 +221,8 @@ rt::Task<Result<void>> ManifestFolder::remove_one(std::string object, const std:
   if (declared.contains(identity_of(resource->gvk(), key))) co_return ok();  // It has only moved.
   client::DeleteOptions options;
   options.propagation = "Background";
-  const auto removed = co_await admin_.remove(resource->gvr, std::move(key), std::move(options));
-  if (removed.ok() || removed.error().is(Reason::kNotFound)) co_return ok();
-  co_return removed.error();
+  co_return client::ignore_not_found(
+      co_await admin_.remove(resource->gvr, std::move(key), std::move(options)));
 }
 
 rt::Task<Result<api::ResourceInfo>> ManifestFolder::resource_of(api::Gvk gvk) {
