@@ -16,6 +16,7 @@ except ImportError:
     grpc = None
 
 READY, RUNNING, EXITED = 0, 1, 2
+STOPPED_EVENT = 2
 # URL INPUT: a program's streams by channel, as JSON. On the host, as the URL is one of its loopback.
 STREAM = """
 import collections, json, sys, websocket
@@ -93,7 +94,7 @@ class Cri(OnSharedCluster):
         container = {1: {1: "main"}, 2: {1: TOOLS}, 3: ["sh", "-c"], 11: "main.log", 6: [{1: "WORD", 2: "said"}],
                      4: ["hostname; echo $WORD; cat /etc/resolv.conf; exec sleep 1000"], 15: {2: {3: {2: 1}}}}
         made = self.call("CreateContainer", {1: sandbox, 2: container, 3: config}).text(1)
-        events = self.channel.unary_stream("/runtime.v1.RuntimeService/GetContainerEvents")(encode({}))
+        events = self.channel.unary_stream("/runtime.v1.RuntimeService/GetContainerEvents")(encode({}), timeout=60)
         self.addCleanup(events.cancel)
         eventually(lambda: self.call("ListContainers", {1: {1: made}}).messages(1)[0].number(6) == 0, 10, "created")
         self.call("StartContainer", {1: made})
@@ -101,8 +102,8 @@ class Cri(OnSharedCluster):
         wanted = ["handmade", "said", "nameserver 10.0.0.53", "search example.com"]
         eventually(lambda: self.lines(os.path.join(logs, "main.log")) == wanted, 10, "the log")
         self.call("StopContainer", {1: made, 2: 1})
-        seen = next(event for event in map(Message, events) if event.number(2) == 2)
-        self.assertEqual(seen.text(1), made)
+        # The stream also has the events of other tests' containers on the shared node.
+        self.assertIn((made, STOPPED_EVENT), ((event.text(1), event.number(2)) for event in map(Message, events)))
         self.assertEqual(self.call("ContainerStatus", {1: made}).message(1).number(3), EXITED)
         self.call("StopPodSandbox", {1: sandbox})
         self.call("RemovePodSandbox", {1: sandbox})
