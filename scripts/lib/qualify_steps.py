@@ -12,6 +12,7 @@ ROOT = Path(__file__).resolve().parents[2]
 ARCHITECTURES = ("amd64", "arm64", "arm")
 RELEASE_URL = "http://10.0.2.100/release"  # where the virtual machines find it
 DEV = "scripts/build.sh dev mk"
+FIRST = "68344e7"  # the first release, which has no Plans
 MK_1 = "42f3913b"  # v1.37.3+mk.1, which has upgrade tests of its own
 MK_2 = "67bfab3c"  # v1.37.3+mk.2, which has such tests too
 MK_3 = "abd65d31"  # v1.37.3+mk.3, the last release without a trash
@@ -69,13 +70,15 @@ def tests(folder: Path, previous: str, minutes: int) -> list[Step]:
         return Step(name, 6, f"rm -rf {clone}; git clone --quiet --no-checkout . {clone}; cd {clone}; "
                              f"git checkout --quiet --detach {commit}; {DEV}", obstacle=needs_nothing)
 
-    other, mk_1, mk_2, mk_3 = (f"MK_OTHER_RELEASE={shlex.quote(str(folder / name))}/build/dev/mk"
-                               for name in ("previous", "mk.1", "mk.2", "mk.3"))
+    other, first, mk_1, mk_2, mk_3 = (f"MK_OTHER_RELEASE={shlex.quote(str(folder / name))}/build/dev/mk"
+                                      for name in ("previous", "first", "mk.1", "mk.2", "mk.3"))
     asan = "scripts/build.sh asan mk"
     fuzz_seconds = max(1, 2 * 60 * minutes // len(list(ROOT.glob("src/**/*_fuzz.cc"))))  # two targets run at a time
     return [
         build_release("previous", previous),
         Step("upgrade", 4, f"{DEV}; {other} {SYSTEM} {UPGRADE_TESTS}", ("previous",)),
+        build_release("first", FIRST),
+        Step("agent-first", 2, f"{DEV}; {first} {SYSTEM} EarlierAgent", ("first",)),
         build_release("mk.1", MK_1),
         Step("upgrade-mk.1", 4, f"{DEV}; {mk_1} {SYSTEM} test_previous_release", ("mk.1",)),
         build_release("mk.2", MK_2),

@@ -2,7 +2,7 @@
 
     sudo MK_OTHER_RELEASE=/path/to/mk test/system/run.py previous_release
 
-That program must name a commit of this repository, whose install script the test uses.
+For the Plan, that program must name a commit of this repository, whose install script the test uses.
 """
 
 import base64
@@ -35,14 +35,58 @@ done"""
 
 def version_and_commit(program):
     said = subprocess.run([program, "version"], capture_output=True, text=True, check=True).stdout
-    return re.match(r"mk (\S+) \(commit (\w+)", said).groups()
+    return re.match(r"mk (\S+)(?: \(commit (\w+))?", said).groups()  # the first release names no commit
 
 
 IS_FIRST_OF_1_37 = OTHER and version_and_commit(OTHER)[0] == "v1.37.3+mk.1"
 
 
+class RunningPods:
+    """For a test with a `cluster` and its two `hosts`."""
+
+    def use_namespace(self):
+        self.space, self.identities = self.cluster.namespace(), {}
+        self.core = f"/api/v1/namespaces/{self.space}"
+
+    def start_pod(self, name, host, **more):
+        self.cluster.api.create(self.core + "/pods", pod(name, SEES, spec={"nodeName": host.name}, **more))
+        self.cluster.api.create(self.core + "/services", {"metadata": {"name": name},
+                                                          "spec": {"selector": {"app": name}, "ports": [{"port": 8080}]}})
+        eventually(lambda: must_be_ready(self.cluster.pod(self.space, name)), 60, f"pod {name}")
+
+    def identity(self, name):
+        """What changes when a pod or its container is replaced."""
+        status = self.cluster.pod(self.space, name)["status"]
+        [container] = status["containerStatuses"]
+        started = self.cluster.exec(self.space, name, "cut", "-d", " ", "-f", "22", "/proc/1/stat").stdout
+        return status["podIP"], container["containerID"], container["restartCount"], started
+
+    def check(self, versions, generation):
+        """The earlier pods are untouched, and exchange requests with a new pod on the other node through Services and DNS."""
+        def runs(host, version):
+            return self.cluster.api.get("/api/v1/nodes/" + host.name)["status"]["nodeInfo"]["kubeletVersion"] == version
+
+        def ask(client, service):
+            said = self.cluster.exec(self.space, client, "timeout", "5", "wget", "-qO-", f"http://{service}:8080/cgi-bin/who")
+            return seen(said.stdout) == self.identities[client][0]
+
+        for host, version in zip(self.hosts, versions, strict=True):
+            eventually(lambda: runs(host, version) and self.cluster.is_ready(host.name), 60, f"{version} on {host.name}")
+        for name, before in self.identities.items():
+            self.assertEqual(eventually(lambda: self.identity(name), 30, f"a command in {name}"), before, name)
+        for host in self.hosts:
+            name = f"{host.name}-{generation}"
+            self.start_pod(name, host)
+            self.identities[name] = self.identity(name)
+        for client in self.identities:
+            for host in self.hosts:
+                if not client.startswith(host.name):
+                    for service in (f"{host.name}-first", f"{host.name}-{generation}"):
+                        eventually(lambda: ask(client, service), 30, f"{service} answers {client}")
+
+
 @for_machines(OTHER, "another release, named by MK_OTHER_RELEASE")
-class PreviousRelease(Releases):
+class PreviousRelease(RunningPods, Releases):
     def setUp(self):
         self.cluster = Cluster(fixture.lab, "shop")
         self.hosts = [self.cluster.host, fixture.lab.host("till")]
@@ -69,47 +113,10 @@ class PreviousRelease(Releases):
             host.run(OTHER, "images", "import", fixture.lab.images(), "--data-dir", host.folder + "/data",
                      "--config", "/nonexistent")
 
-    def start_pod(self, name, host):
-        self.cluster.api.create(self.core + "/pods", pod(name, SEES, spec={"nodeName": host.name}))
-        self.cluster.api.create(self.core + "/services", {"metadata": {"name": name},
-                                                          "spec": {"selector": {"app": name}, "ports": [{"port": 8080}]}})
-        eventually(lambda: must_be_ready(self.cluster.pod(self.space, name)), 60, f"pod {name}")
-
-    def identity(self, name):
-        """What changes when a pod or its container is replaced."""
-        status = self.cluster.pod(self.space, name)["status"]
-        [container] = status["containerStatuses"]
-        started = self.cluster.exec(self.space, name, "cut", "-d", " ", "-f", "22", "/proc/1/stat").stdout
-        return status["podIP"], container["containerID"], container["restartCount"], started
-
-    def check(self, version, generation):
-        """The earlier pods are untouched, and exchange requests with a new pod on the other node through Services and DNS."""
-        def runs(host):
-            return self.cluster.api.get("/api/v1/nodes/" + host.name)["status"]["nodeInfo"]["kubeletVersion"] == version
-
-        def ask(client, service):
-            said = self.cluster.exec(self.space, client, "timeout", "5", "wget", "-qO-", f"http://{service}:8080/cgi-bin/who")
-            return seen(said.stdout) == self.identities[client][0]
-
-        for host in self.hosts:
-            eventually(lambda: runs(host) and self.cluster.is_ready(host.name), 60, f"{version} on {host.name}")
-        for name, before in self.identities.items():
-            self.assertEqual(eventually(lambda: self.identity(name), 30, f"a command in {name}"), before, name)
-        for host in self.hosts:
-            name = f"{host.name}-{generation}"
-            self.start_pod(name, host)
-            self.identities[name] = self.identity(name)
-        for client in self.identities:
-            for host in self.hosts:
-                if not client.startswith(host.name):
-                    for service in (f"{host.name}-first", f"{host.name}-{generation}"):
-                        eventually(lambda: ask(client, service), 30, f"{service} answers {client}")
-
     def test_pods_keep_running_through_an_upgrade_by_a_plan_and_a_rollback(self):
         self.install_previous_release()
-        self.space, self.identities = self.cluster.namespace(), {}
-        self.core = f"/api/v1/namespaces/{self.space}"
-        self.check(self.old, "first")
+        self.use_namespace()
+        self.check([self.old] * 2, "first")
 
         new, _ = version_and_commit(fixture.lab.mk)
         self.assertNotEqual(new, self.old, "raise the version in include/mk/base/version.h")
@@ -120,7 +127,7 @@ class PreviousRelease(Releases):
         complete = lambda: self.cluster.api.get(PLANS + "/all")["status"]["conditions"][0]  # noqa: E731
         eventually(lambda: complete()["status"] == "True" or complete()["reason"] == "WentBack", 180, "the end of the Plan")
         self.assertEqual(complete()["message"], f"2 of 2 nodes run {new}")
-        self.check(new, "upgraded")
+        self.check([new] * 2, "upgraded")
         self.cluster.api.create(PLANS + "?dryRun=All", plan("next", channel="https://releases.example/stable"))
 
         self.cluster.api.delete(PLANS + "/all")
@@ -128,9 +135,32 @@ class PreviousRelease(Releases):
             eventually(lambda: not os.path.exists(host.folder + "/data/agent/upgrade"), 60, "the end of the install script")
             host.run("sh", "-c", STOP)
             host.run("env", "INSTALL_MK_URL=" + self.old_url, "sh", self.old_script, timeout=120)
-        self.check(self.old, "back")
+        self.check([self.old] * 2, "back")
         self.cluster.api.delete(self.core + "/pods")
         eventually(lambda: not self.cluster.pods(self.space), 60, "the previous release removes the pods of both")
+
+
+@for_machines(OTHER, "another release, named by MK_OTHER_RELEASE")
+class EarlierAgent(RunningPods, unittest.TestCase):
+    def test_it_joins_this_release_and_keeps_its_pods_through_its_upgrade(self):
+        self.cluster = Cluster(fixture.lab, "newer")
+        self.addCleanup(self.cluster.host.end)
+        agent = self.cluster.start().with_node().join("older", mk=OTHER)
+        self.addCleanup(agent.host.end)
+        self.hosts = [self.cluster.host, agent.host]
+        old, new = (version_and_commit(each)[0] for each in (OTHER, fixture.lab.mk))
+        self.use_namespace()
+        self.check([new, old], "first")
+        self.start_pod("probed", agent.host, livenessProbe={"exec": {"command": ["test", "!", "-e", "/tmp/fail"]},
+                                                            "periodSeconds": 1, "failureThreshold": 1})
+
+        agent.process.stop()
+        agent.mk = None
+        agent.start()
+        self.check([new, new], "upgraded")
+        # The pod's supervisor is still that of the earlier release, and must start the next container.
+        self.cluster.exec(self.space, "probed", "touch", "/tmp/fail")
+        eventually(lambda: self.identity("probed")[2] == 1, 60, "a command in the restarted container")
 
 
 @for_machines(IS_FIRST_OF_1_37, "the release v1.37.3+mk.1, named by MK_OTHER_RELEASE")

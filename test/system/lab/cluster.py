@@ -95,18 +95,20 @@ class Cluster:
         self.import_images(self.host, self.data)
         return self
 
-    def import_images(self, host, data):
-        host.run(self.lab.mk, "images", "import", self.lab.images(self._redis), "--data-dir", data, "--config", "/nonexistent")
+    def import_images(self, host, data, mk=None):
+        host.run(mk or self.lab.mk, "images", "import", self.lab.images(self._redis), "--data-dir", data,
+                 "--config", "/nonexistent")
 
-    def join(self, name="agent", flags=()):
+    def join(self, name="agent", flags=(), mk=None):
         """A second machine, Ready and with the test images."""
         host = self.lab.host(name, self.HOST)
         host.keep(self.families)
         agent = Agent(self, host, list(flags))
+        agent.mk = mk
         self.agents.append(agent)
         agent.start()
         self.wait_ready(host.name)
-        self.import_images(host, agent.data)
+        self.import_images(host, agent.data, mk)
         return agent
 
     def token(self):
@@ -210,11 +212,12 @@ class Agent:
         self.cluster, self.host, self.flags = cluster, host, flags
         self.data = os.path.join(host.folder, "data")
         self.log = os.path.join(host.folder, "mk.log")
+        self.mk = None  # another executable than the laboratory's
         self.process = None
 
     def start(self):
         url = f"https://{self.cluster.host.at(PORT)}"
-        self.process = self.host.start(self.log, self.cluster.lab.mk, "agent", "--join", url, "--token",
+        self.process = self.host.start(self.log, self.mk or self.cluster.lab.mk, "agent", "--join", url, "--token",
                                        self.cluster.token(), *self.cluster.node_flags(self.host, self.data), *self.flags,
                                        environment=self.cluster.environment())
         return self
