@@ -9,6 +9,7 @@ from scenario import Site
 
 POD = "namespaces/default/pods/rows-0"
 SHUTDOWN_SECONDS = 30 + 15  # the pod's grace period, and what mk may add
+SYSTEMD_SECONDS = 60  # for the rest of a shutdown; a unit or a mount that hangs takes 90 seconds
 
 
 def power_cut(site: Site, node: str) -> None:
@@ -52,12 +53,13 @@ def set_lifecycle(site: Site, lifecycle: object) -> None:
     site.wait_healthy()
 
 
-def seconds_after_mk(site: Site, node: str) -> float:
-    """How long the rest of the last shutdown took, which depends on the speed of the emulation."""
+def seconds_of_mk(site: Site, node: str) -> float:
+    """How long mk's units took in the last shutdown. The rest of it depends on the speed of the emulation."""
     log = (site.pair.machines[node].folder / "journal.log").read_text(errors="replace") + site.pair.kernel_log(node)
-    ended, off = (re.findall(rf"([\d.]+)\] .*{text}", log) for text in ("Stopped mk-shutdown", "Power down"))
-    require(ended and off, f"the logs of {node} show no orderly shutdown")
-    return float(off[-1]) - float(ended[-1])
+    began, ended, off = (re.findall(rf"([\d.]+)\] .*{text}", log)
+                         for text in (r"Stopping mk\.service", "Stopped mk-shutdown", "Power down"))
+    require(began and ended and off, f"the logs of {node} show no orderly shutdown")
+    return float(ended[-1]) - float(began[-1])
 
 
 def shut_down_both(site: Site, first: str, delay: float) -> str:
@@ -67,13 +69,15 @@ def shut_down_both(site: Site, first: str, delay: float) -> str:
         if not delay:
             site.pair.stop_witness()
         times = on_both(lambda node: shut_down(site, node, 0 if node == first else delay))
-    said = "; ".join(f"{node} was off after {seconds:.0f} s, {seconds_after_mk(site, node):.0f} s after mk had ended"
-                     for node, seconds in zip(NODES, times, strict=True))
+    shares = [(node, total, seconds_of_mk(site, node)) for node, total in zip(NODES, times, strict=True)]
+    said = "; ".join(f"{node} was off after {total:.0f} s, of which mk took {of_mk:.0f} s"
+                     for node, total, of_mk in shares)
     if not delay:
         site.pair.start_witness()
     on_both(site.pair.boot)
     site.check()
-    require(max(times) <= SHUTDOWN_SECONDS, f"the volume has returned, but {said}")
+    require(all(of_mk <= SHUTDOWN_SECONDS and total - of_mk <= SYSTEMD_SECONDS for _, total, of_mk in shares),
+            f"the volume has returned, but {said}")
     set_lifecycle(site, None)
     return said
 
