@@ -25,7 +25,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parent / "lib"))
 import qualify_steps  # noqa: E402
 from qualify_steps import ROOT, Step  # noqa: E402
 
-LAST_UNTAGGED_RELEASE = "d0b5def7"
+LAST_UNTAGGED_RELEASE = "21b0cd34"
 PASSED, FAILED, TIMED_OUT, CANNOT_RUN, NOT_RUN = "passed", "FAILED", "TIMED OUT", "CANNOT RUN", "not run"
 CLEANUP_SECONDS = 60
 HOST_LOGS = ROOT / "build" / "system-test-logs"  # of failed system tests; the next failure would replace them

@@ -6,7 +6,7 @@ namespace mk {
 
 // What everything that names a version gets it from: the Kubernetes release whose API this is, and the number
 // of mk's own release for it, to be raised with every release.
-inline constexpr std::string_view kVersion = "v1.37.3+mk.5";
+inline constexpr std::string_view kVersion = "v1.37.3+mk.6";
 
 inline constexpr std::string_view kKubernetesVersion = kVersion.substr(0, kVersion.find('+'));  // "v1.37.3"
 inline constexpr std::string_view kMajorMinor =
