@@ -223,7 +223,7 @@ Result<void> Restic::restore(const std::string& snapshot, const std::string& tar
     control_->done = api::num(message, "bytes_restored");
     control_->total = api::num(message, "total_bytes");
   };
-  flags.insert(flags.begin(), {"restore", "--no-lock", "--json", "--target=" + target, snapshot});
+  flags.insert(flags.begin(), {"restore", "--no-lock", "--json", "--verify", "--target=" + target, snapshot});
   MK_TRY(run({std::move(flags), read_message, "/", confined, nullptr, std::move(why_stop)}));
   return ok();
 }

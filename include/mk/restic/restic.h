@@ -101,6 +101,7 @@ class Restic {
 
   Result<void> init() const;
   Result<Saved> backup(const BackupRequest& request) const;
+  // It succeeds only after restic has read the written files back, and has compared them with the snapshot.
   // `why_stop` is called five times a second, and ends restic by returning a cause.
   Result<void> restore(const std::string& snapshot, const std::string& target,
                        std::vector<std::string> flags = {}, const Confined& confined = {},

@@ -131,7 +131,6 @@ struct Download {
     std::vector<std::string> flags;
     const bool keeps_holes = item.is_sparse && version >= restic::kSparseVersion;
     if (keeps_holes) flags.emplace_back("--sparse");
-    if (is_move) flags.emplace_back("--verify");
     // restic compares the content of the files that it finds, because a change may keep a size and a time.
     if (version >= kIncrementalVersion) flags.emplace_back("--delete");
     if (version < kIncrementalVersion || is_partial) MK_TRY(place.remove("/tree"));
@@ -148,7 +147,7 @@ struct Download {
       return fits.ok() ? "" : fits.error().message();
     };
     const auto attempt = [&](const restic::Restic& observed, std::vector<std::string> more) -> Result<void> {
-      if (version < kIncrementalVersion) MK_TRY(place.remove("/tree"));
+      MK_TRY(version < kIncrementalVersion ? place.remove("/tree") : remove_further_links(tree));
       more.insert(more.end(), flags.begin(), flags.end());
       return download_tree(observed, scratch, item.snapshot, tree, std::move(more), why_stop);
     };

@@ -3,10 +3,13 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
+#include <algorithm>
 #include <cerrno>
+#include <map>
 #include <optional>
 #include <set>
 
+#include "mk/base/files.h"
 #include "mk/base/real_path.h"
 #include "mk/base/strings.h"
 #include "mk/base/sys.h"
@@ -22,7 +25,7 @@
 namespace mk::kubelet {
 namespace {
 
-constexpr int kSalvageAttempts = 6;
+constexpr int kSalvageAttempts = 7;
 constexpr std::size_t kExclusionBytesMax = 1 << 20;  // half of what the kernel allows for arguments
 
 Error damage(const std::string& what) {
@@ -100,6 +103,34 @@ LostFiles summarize_losses(const std::set<std::string>& paths) {
 
 }  // namespace
 
+// restic writes to the first name in its order, which sorts each directory. If that name stays, restic
+// downloads only the parts that differ.
+Result<void> remove_further_links(const std::string& tree) {
+  if (!file_exists(tree + "/data")) return ok();
+  const auto position_of = [](std::string path) {
+    std::ranges::replace(path, '/', '\0');
+    return path;
+  };
+  std::map<ino_t, std::string> first_names;
+  MK_TRY(walk_download(tree, [&](const std::string& path, int, const char*, const struct stat& info) {
+    if (!S_ISREG(info.st_mode) || info.st_nlink == 1) return ok();
+    std::string& first = first_names.try_emplace(info.st_ino, position_of(path)).first->second;
+    first = std::min(first, position_of(path));
+    return ok();
+  }));
+  if (first_names.empty()) return ok();
+  const auto remove = [&](const std::string& path, int directory, const char* name,
+                          const struct stat& info) -> Result<void> {
+    const auto first = first_names.find(info.st_ino);
+    if (first == first_names.end()) return ok();
+    if (first->second != position_of(path))
+      return sys::unlinkat(directory, name, 0) == 0 ? ok() : sys_error("remove", shown_path(path));
+    first->second.clear();  // Two names that are not UTF-8 may look the same.
+    return ok();
+  };
+  return walk_download(tree, remove);
+}
+
 Result<LostFiles> restore_whole(const restic::Restic& program, const RestoreAttempt& attempt) {
   restic::RestoreErrors errors;
   auto done = attempt(program.with_error_reader([&errors](std::string_view line) { errors.read(line); }), {});
@@ -135,8 +166,8 @@ Result<LostFiles> restore_readable(const restic::Restic& program, const std::str
     if (std::exchange(failed, errors.paths()) != errors.paths()) continue;
     if (failed.contains("/") || failed.contains("/data")) return damage("its list of files is lost");
     MK_ASSIGN(auto removed, remove_incomplete(tree, errors));
-    removed.merge(excluded);
-    return summarize_losses(removed);
+    // restic compares the files with the backup only in an attempt that has no error.
+    excluded.merge(removed);
   }
   return Error(Reason::kServiceUnavailable,
                "each attempt fails on other files, so the destination is unreliable");

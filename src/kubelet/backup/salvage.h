@@ -25,6 +25,10 @@ struct LostFiles {
 using RestoreAttempt =
     std::function<Result<void>(const restic::Restic& program, std::vector<std::string> flags)>;
 
+// Leaves each file of an earlier download in `tree` with one name. restic 0.17 to 0.19 replaces a changed
+// file that has several names by an empty one, and then writes only the changed parts.
+Result<void> remove_further_links(const std::string& tree);
+
 // Loses no file: it fails instead.
 Result<LostFiles> restore_whole(const restic::Restic& program, const RestoreAttempt& attempt);
 // `tree` is the private directory that `attempt` fills. It ends up with complete files only.

@@ -164,7 +164,6 @@ struct Sampling {
       return is_short ? no_room.message() : "";
     };
     const auto attempt = [&](const restic::Restic& observed, std::vector<std::string> flags) {
-      flags.emplace_back("--verify");
       for (const SampledFile& file : sample.files)
         flags.push_back("--include=" + restic::pattern_of(file.path));
       return download_tree(observed, scratch, item.snapshot, tree, std::move(flags), why_stop);

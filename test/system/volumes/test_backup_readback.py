@@ -3,12 +3,14 @@
 import json
 import os
 import pathlib
+import random
 import shutil
 import time
 
-from lab.backups import BackupCase, fill_with_odd_files, newest_restic, tree
+from lab.backups import OPERATIONS, BackupCase, fill_with_odd_files, newest_restic, tree
 from lab.fixture import long
 from lab.manual import shell
+from lab.wait import eventually
 
 DEFINITION = "volumeoperations.storage.mk.io"
 ODD = os.fsdecode(b"odd: \xe9\n[*")
@@ -192,3 +194,21 @@ class Mishaps(AgentCase):
 @long
 class MishapsWithNewestRestic(Mishaps):
     restic = staticmethod(newest_restic)
+
+
+class WrongBytes(AgentCase):
+    restic = staticmethod(newest_restic)
+
+    def test_a_restore_gives_the_saved_bytes_although_restic_writes_zeros(self):
+        film = random.Random(1).randbytes(12 << 20)
+        (self.data / "film").write_bytes(film)
+        self.back_up(self.cluster)
+        # restic 0.17 to 0.19 zeroes the matching parts of a file that has several names, and exits with 0.
+        (self.folder / "trap").write_bytes(film[:-1] + bytes([film[-1] ^ 1]))
+        self.script('for each; do [[ $each != --target=* ]] || data=${each#*=}/data; done\n'
+                    'if [ -e $here/trap ]; then mkdir -p $data; cp $here/trap $data/film; rm $here/trap; '
+                    'ln $data/film $data/../kept; fi', "restore")
+        shell(self.cluster, "mk backup restore --claim db --as copy", check=False)
+        self.assertFalse((self.folder / "trap").exists())
+        eventually(lambda: self.cluster.api.get(OPERATIONS)["items"][0]["status"]["phase"] == "Succeeded", 60, "the repetition")
+        self.assertTrue((self.path(self.cluster, "copy") / "film").read_bytes() == film)

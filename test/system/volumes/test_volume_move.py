@@ -4,6 +4,7 @@ import json
 import mmap
 import os
 import pathlib
+import random
 import time
 
 from lab.backups import VOLUMES, BackupCase, fill_with_odd_files, newest_restic, outside_trash, tree
@@ -91,6 +92,10 @@ class MoveKeepsData(BackupCase):
 
         for name in ("tags", "mapped"):
             write(name, "old")
+        # restic 0.17 to 0.19 zeroes the unchanged parts of a file that has several names.
+        film = random.Random(1).randbytes(12 << 20)
+        (source / "film").write_bytes(film)
+        os.link(source / "film", source / "a link")
         with open(source / "mapped", "r+b") as file, mmap.mmap(file.fileno(), 0) as page:
             page[:] = b"old"
             time.sleep(2.1)  # the first pass alters the time of a file that has changed in the last two seconds
@@ -99,9 +104,13 @@ class MoveKeepsData(BackupCase):
             eventually(lambda: "mk.io/restore" in self.volume(cluster, "app")["metadata"]["annotations"], 120)
             page[:] = b"new"
         write("tags", "new")
+        with open(source / "film", "ab") as file:
+            file.write(b"credits")
         write("go", "")
         self.assertEqual(move.wait(300), 0)
         self.assertEqual([(self.path(cluster, "app") / name).read_text() for name in ("tags", "mapped")], ["new", "new"])
+        self.assertTrue((self.path(cluster, "app") / "film").read_bytes() == film + b"credits")
+        self.assertTrue((self.path(cluster, "app") / "film").samefile(self.path(cluster, "app") / "a link"))
 
     def test_what_a_cancelled_restore_has_left_is_not_taken_for_the_last_copy(self):
         cluster = self.cluster
