@@ -72,6 +72,18 @@ TEST_CASE("a repository's password tells nothing of the others") {
   CHECK(destination.password_of("volumes/a") == id_of("secret/volumes/a"));
 }
 
+TEST_CASE("each epoch has repositories of its own, whose passwords come from that epoch alone") {
+  Destination destination = Destination::temporary("/backups", "");
+  destination.set_passwords({"old", "new"});
+  CHECK(in_epoch("volumes/a.2", 0) == "volumes/a.2");
+  CHECK(in_epoch("volumes/a.2", 1) == "volumes/a.1000");
+  CHECK(in_epoch(next_generation("site.1000"), 1) == "site.1001");
+  CHECK(destination.password_of("site.2") == "old");
+  CHECK(destination.password_of("site.1001") == "new");
+  CHECK(destination.password_of("site.2000").empty());
+  CHECK(destination.password_of("volumes/a.1000") == id_of("new/volumes/a.1000"));
+}
+
 TEST_CASE("a manifest is read as it was written, and one with a foreign path or a newer format is refused") {
   Manifest manifest = backup_of("own", "torn");
   manifest.number = 7;

@@ -17,6 +17,18 @@ constexpr int kGenerationGapMax = 3;
 
 }  // namespace
 
+Error later_password_error(const std::string& address) {
+  return Error(Reason::kUnauthorized, "the password of " + address +
+                                          " was changed after this one, so its newer backups and its record "
+                                          "of revoked credentials cannot be read");
+}
+
+Catalog Catalog::with_passwords(std::vector<std::string> passwords) const {
+  Catalog out = *this;
+  out.destination_.set_passwords(std::move(passwords));
+  return out;
+}
+
 restic::Restic Catalog::program(const std::string& repository) const {
   restic::Repository opened = destination_.repository(repository);
   if (kib_per_second_ > 0)
@@ -35,29 +47,35 @@ Result<void> Catalog::ensure(const std::string& repository) const {
 
 Result<std::vector<std::string>> Catalog::site_repositories() const {
   std::vector<std::string> out;
-  std::string name = kSiteRepository;
-  for (int gap = 0; gap < kGenerationGapMax; name = next_generation(name)) {
-    MK_ASSIGN(const auto files, snapshot_files(name));
-    MK_ASSIGN(const auto own, store().list(name));
-    const bool exists = !files.empty() || std::ranges::any_of(own, [](const FileStore::File& each) {
-      return each.name == "config" || each.name == "spare";
-    });
-    gap = exists ? 0 : gap + 1;
-    if (exists) out.push_back(name);
+  for (std::size_t epoch = 0; epoch <= destination_.epoch(); ++epoch) {
+    std::string name = in_epoch(kSiteRepository, epoch);
+    for (int gap = 0; gap < kGenerationGapMax; name = next_generation(name)) {
+      MK_ASSIGN(const auto files, snapshot_files(name));
+      MK_ASSIGN(const auto own, store().list(name));
+      const bool exists = !files.empty() || std::ranges::any_of(own, [](const FileStore::File& each) {
+        return each.name == "config" || each.name == "spare";
+      });
+      gap = exists ? 0 : gap + 1;
+      if (exists) out.push_back(name);
+    }
   }
   return out;
 }
 
 Result<Listing> Catalog::survey() const {
-  Listing out;
+  const Error unknown_password(Reason::kUnauthorized,
+                               destination_.text() + " holds backups with another password");
+  if (std::ranges::all_of(destination_.passwords(), &std::string::empty)) return unknown_password;
+  Listing out{.has_later_password = destination_.passwords().back().empty()};
   MK_ASSIGN(out.repositories, site_repositories());
   for (const std::string& name : out.repositories) {
     MK_ASSIGN(auto files, snapshot_files(name));
+    const bool has_expired = files.empty() && name != out.repositories.back();
+    if (has_expired || destination_.password_of(name).empty()) continue;
     auto snapshots = program(name).snapshots();
     if (!snapshots.ok() && restore_spare_files(store(), name).value_or(false))
       snapshots = program(name).snapshots();
-    if (!snapshots.ok() && snapshots.error().is(Reason::kUnauthorized))
-      return Error(Reason::kUnauthorized, destination_.text() + " holds backups with another password");
+    if (!snapshots.ok() && snapshots.error().is(Reason::kUnauthorized)) return unknown_password;
     if (!snapshots.ok() && destination_.has(name).value_or(true)) return snapshots.error();
     for (const restic::Snapshot& each : snapshots.value_or(std::vector<restic::Snapshot>())) {
       files.erase(each.id);

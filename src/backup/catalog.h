@@ -34,7 +34,10 @@ struct Listing {
   std::vector<std::string> repositories = {};  // the generations that exist, the oldest first
   std::vector<Listed> backups = {};            // the oldest first
   std::vector<Listed> unreadable = {};         // They have only a snapshot and a repository.
+  bool has_later_password = false;  // The password has changed to an unknown one, which newer backups need.
 };
+
+Error later_password_error(const std::string& address);
 
 // The backups of one destination. A backup is a snapshot of the site's repository, whose manifest names
 // snapshots of the other repositories. All methods block.
@@ -49,6 +52,7 @@ class Catalog {
         kib_per_second_(kib_per_second) {}
 
   const Destination& destination() const { return destination_; }
+  Catalog with_passwords(std::vector<std::string> passwords) const;
   const FileStore& store() const { return *destination_.store(); }
   bool is_stopped() const { return control_->stop; }
   restic::Restic program(const std::string& repository) const;

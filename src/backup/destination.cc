@@ -123,7 +123,7 @@ Result<DestinationAddress> DestinationAddress::parse(std::string_view text) {
 }
 
 Result<Destination> Destination::open(const instance::Options& options, const std::string& text,
-                                      std::string password, const std::string& scratch) {
+                                      const std::string& scratch) {
   MK_ASSIGN(const DestinationAddress address, DestinationAddress::parse(text));
   Destination out;
   if (address.kind == DestinationAddress::Kind::kDirectory) {
@@ -148,22 +148,23 @@ Result<Destination> Destination::open(const instance::Options& options, const st
   }
   out.text_ = text;
   out.data_dir_ = options.data_dir;
-  out.root_.password = std::move(password);
   return out;
 }
 
 Destination Destination::temporary(const std::string& directory, std::string password) {
   Destination out;
   out.text_ = out.directory_ = directory;
-  out.root_ = {"local:" + directory, std::move(password)};
+  out.root_ = {"local:" + directory, ""};
+  out.passwords_ = {std::move(password)};
   out.store_ = make_directory_store(directory);
   return out;
 }
 
 std::string Destination::password_of(const std::string& name) const {
-  if (first_generation(name) == kSiteRepository) return root_.password;
+  std::string password = epoch_of(name) <= epoch() ? passwords_[epoch_of(name)] : "";
+  if (first_generation(name) == kSiteRepository) return password;
   pki::Sha256 hash;
-  hash.update(root_.password + "/" + name);
+  hash.update(password + "/" + name);
   return hash.hex();
 }
 
@@ -246,7 +247,7 @@ Result<restic::Repository> repository_of(const instance::Options& options, const
   if (std::ranges::count(options.backup_destinations, address) == 0)
     return Error(Reason::kForbidden, "this node has no such backup destination");
   MK_ASSIGN(const Destination destination,
-            Destination::open(options, address, "", options.paths().backup() + "/transit"));
+            Destination::open(options, address, options.paths().backup() + "/transit"));
   return destination.repository(name);
 }
 

@@ -3,6 +3,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "file_store.h"
 #include "mk/restic/restic.h"
@@ -26,15 +27,19 @@ struct DestinationAddress {
 // Each has a password of its own, so that a node learns only those of its data. All methods block.
 class Destination {
  public:
-  // `scratch` is a private directory. `password` is that of the site's repository.
+  // `scratch` is a private directory. The destination has no password yet.
   static Result<Destination> open(const instance::Options& options, const std::string& text,
-                                  std::string password, const std::string& scratch);
+                                  const std::string& scratch);
   // A directory of this server, which needs no check of its disk.
   static Destination temporary(const std::string& directory, std::string password);
 
   const std::string& text() const { return text_; }
   bool is_temporary() const { return data_dir_.empty(); }
   const std::shared_ptr<FileStore>& store() const { return store_; }
+  // Those of the site's repositories, by epoch. An empty one is unknown.
+  const std::vector<std::string>& passwords() const { return passwords_; }
+  void set_passwords(std::vector<std::string> passwords) { passwords_ = std::move(passwords); }
+  std::size_t epoch() const { return passwords_.size() - 1; }  // the newest
   std::string password_of(const std::string& name) const;
   restic::Repository repository(const std::string& name) const;
 
@@ -59,6 +64,7 @@ class Destination {
  private:
   std::string text_, directory_, data_dir_;
   restic::Repository root_;
+  std::vector<std::string> passwords_{""};
   std::shared_ptr<FileStore> store_;
 };
 

@@ -41,6 +41,7 @@ Result<Ledger> compare_destination(Ledger out, const std::vector<DestinationReco
                                    const std::string& site, const std::vector<std::string>& addresses) {
   const Destination& destination = out.catalog.destination();
   auto listing = out.catalog.survey();
+  if (listing.ok() && listing->has_later_password) listing = later_password_error(destination.text());
   if (listing.ok() ? !listing->backups.empty() && listing->backups.back().site != site
                    : listing.error().is(Reason::kUnauthorized))
     return Error(Reason::kConflict,
@@ -82,7 +83,8 @@ std::map<std::string, std::set<std::string>> Ledger::named_snapshots() const {
 }
 
 std::string Ledger::site_repository() const {
-  return record.successor_of(listing.repositories.empty() ? kSiteRepository : listing.repositories.back());
+  const std::string last = listing.repositories.empty() ? kSiteRepository : listing.repositories.back();
+  return record.successor_of(in_epoch(last, catalog.destination().epoch()));
 }
 
 Result<void> Ledger::check_still_there() const {

@@ -9,6 +9,7 @@
 #include "ledger.h"
 #include "mk/base/temp_dir.h"
 #include "password.h"
+#include "password_epochs.h"
 #include "spare_files.h"
 
 namespace mk::backup {
@@ -78,7 +79,7 @@ rt::Task<Result<void>> check_answers(const Run& run, std::string address) {
   const instance::Options& options = run.server.options;
   if (options.backup_destinations.size() > 1 && !run.silent.contains(address)) {
     const auto probe = [options, address] {
-      const auto destination = Destination::open(options, address, "", options.paths().backup() + "/transit");
+      const auto destination = Destination::open(options, address, options.paths().backup() + "/transit");
       return destination.ok() && destination->has(kSiteRepository).ok();
     };
     if (!co_await rt::with_timeout(*run.server.process.clock, kPatience, run.blocking(probe)))
@@ -145,6 +146,10 @@ Result<AllBackups> find_backups(const instance::Options& options, const std::str
       errors.push_back(listing.error());
       out.notes.push_back(address + " could not be read: " + listing.error().message());
       continue;
+    }
+    if (listing->has_later_password) {
+      out.has_later_password = true;
+      out.notes.push_back(later_password_error(address).message());
     }
     out.backups = interleave(out.backups, *catalog, listing->backups);
     for (const Listed& each : listing->unreadable)

@@ -15,6 +15,7 @@ struct Located {
 struct AllBackups {
   std::vector<Located> backups = {};    // the newest first
   std::vector<std::string> notes = {};  // about the destinations and backups that could not be read
+  bool has_later_password = false;      // as in the Listing of one of the destinations
 
   std::span<const Located> before(const Manifest& manifest) const;
 };

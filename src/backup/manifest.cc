@@ -106,11 +106,30 @@ std::string first_generation(const std::string& repository) {
                                                                            : repository;
 }
 
-std::string next_generation(const std::string& repository) {
+namespace {
+
+constexpr std::size_t kGenerationsInEpoch = 1000;
+
+std::size_t generation_of(const std::string& repository) {
   const std::string first = first_generation(repository);
-  const std::int64_t present =
+  const std::int64_t number =
       first == repository ? 1 : parse_int(repository.substr(first.size() + 1)).value_or(1);
-  return first + "." + std::to_string(std::clamp<std::int64_t>(present, 1, INT32_MAX) + 1);
+  return static_cast<std::size_t>(std::clamp<std::int64_t>(number, 1, INT32_MAX));
+}
+
+}  // namespace
+
+std::string next_generation(const std::string& repository) {
+  return first_generation(repository) + "." + std::to_string(generation_of(repository) + 1);
+}
+
+std::size_t epoch_of(const std::string& repository) {
+  return generation_of(repository) / kGenerationsInEpoch;
+}
+
+std::string in_epoch(const std::string& repository, std::size_t epoch) {
+  if (epoch_of(repository) >= epoch) return repository;
+  return first_generation(repository) + "." + std::to_string(epoch * kGenerationsInEpoch);
 }
 
 }  // namespace mk::backup

@@ -106,4 +106,10 @@ bool is_data_repository(std::string_view name);
 std::string first_generation(const std::string& repository);
 std::string next_generation(const std::string& repository);
 
+// An epoch is the time of one password in a destination. The generations of epoch 1 begin with NAME.1000,
+// those of epoch 2 with NAME.2000, and so on.
+std::size_t epoch_of(const std::string& repository);
+// The repository itself, or the first generation of `epoch` if that is later.
+std::string in_epoch(const std::string& repository, std::size_t epoch);
+
 }  // namespace mk::backup

@@ -3,21 +3,51 @@
 #include <algorithm>
 #include <boost/json/object.hpp>
 
+#include "ledger.h"
 #include "mk/api/editors/corev1.h"
 #include "mk/api/encoding.h"
+#include "mk/api/record.h"
 #include "mk/api/resource.h"
 #include "mk/api/secrets.h"
 #include "mk/base/files.h"
+#include "mk/base/log.h"
 #include "mk/base/strings.h"
-#include "mk/base/temp_dir.h"
 #include "mk/pki/certificate.h"
+#include "mk/pki/seal.h"
 
 namespace mk::backup {
 namespace {
 
 using api::resources::kSecrets;
 
-constexpr char kPasswordKey[] = "password";
+constexpr char kSealedKey[] = "sealed", kSealedPasswords[] = "mk backup passwords";
+constexpr char kUnsealedKey[] = "password";  // of the Secret that v1.37.3+mk.5 has stored
+
+struct SharedPasswords {
+  std::string present = {};
+  std::vector<std::string> retired = {};
+
+  bool operator==(const SharedPasswords&) const = default;
+  bool has_retired(const std::string& password) const { return std::ranges::count(retired, password) > 0; }
+  void retire(const std::string& password) {
+    if (!password.empty() && !has_retired(password)) retired.push_back(password);
+  }
+  // After the first change, no password is forgotten, because a destination may still have it.
+  void replace_with(const std::string& password) {
+    if (!retired.empty() && password != present) retire(present);
+    present = password;
+  }
+  // A restore may bring back an earlier state, so a retired password never returns.
+  void merge(const SharedPasswords& other) {
+    for (const std::string& each : other.retired) retire(each);
+    if (!other.present.empty() && !has_retired(other.present)) replace_with(other.present);
+  }
+
+  static void fields(auto&& field) {
+    field("present", &SharedPasswords::present);
+    field("retired", &SharedPasswords::retired);
+  }
+};
 
 api::Key password_secret() {
   return {"kube-system", "mk-backup-password"};
@@ -32,6 +62,14 @@ std::string shared_password_path(const instance::Options& options) {
   return options.paths().backup() + "/password-shared";
 }
 
+std::string retired_passwords_path(const instance::Options& options) {
+  return options.paths().backup() + "/passwords-retired.json";
+}
+
+std::string password_shown_mark(const instance::Options& options) {
+  return options.paths().backup() + "/password-shown";
+}
+
 Result<std::string> read_password_file(const std::string& path) {
   const auto bytes = read_foreign_file(path, 4096);
   if (!bytes.ok())
@@ -42,118 +80,143 @@ Result<std::string> read_password_file(const std::string& path) {
   return std::string(trim(text));
 }
 
-Result<std::vector<std::string>> passwords_of(const instance::Options& options) {
-  const bool is_given = !options.backup_password_file.empty();
-  std::vector<std::string> out;
-  for (const std::string& path :
-       is_given ? std::vector{options.backup_password_file}
-                : std::vector{shared_password_path(options), own_password_path(options)}) {
-    if (!is_given && !file_exists(path)) continue;
-    MK_ASSIGN(std::string password, read_password_file(path));
-    if (std::ranges::count(out, password) == 0) out.push_back(std::move(password));
-  }
-  if (out.empty())
-    return Error(Reason::kNotFound,
-                 "this machine has no backup password; give it with --backup-password-file");
-  return out;
+// A restore brings back what the password is derived from.
+std::string derived_password(const Server& server) {
+  return pki::sha256_hex("mk backup password " + server.files.encryption_secret).substr(0, 32);
 }
 
 Result<void> write_password(const std::string& path, const std::string& password) {
-  return read_file(path).value_or("") == password + "\n" ? ok() : write_file(path, password + "\n", 0600);
+  return instance::keep_file(path, password + "\n", 0600);
 }
 
-// While no destination has backups, it is the password that the first one will get.
-Result<std::string> tried_password(const instance::Options& options) {
-  const TempDir scratch;
-  MK_TRY(scratch.created());
-  const auto passwords = passwords_of(options);
-  if (!passwords.ok()) return passwords.error();
-  Result<void> failure;
-  std::map<std::string, std::string> opened;  // a destination for each password
-  for (const std::string& address : options.backup_destinations) {
-    const auto catalog =
-        open_with_password(options, address, scratch.path(), "", std::make_shared<restic::Control>());
-    const auto listing = catalog.ok() ? catalog->survey() : catalog.error();
-    if (listing.ok() && !listing->repositories.empty())
-      opened[catalog->destination().password_of(kSiteRepository)] = address;
-    if (!listing.ok() && listing.error().is(Reason::kUnauthorized)) return listing.error();
-    if (!listing.ok()) failure = Error(listing.error()).wrap("the password could not be tried");
-  }
-  if (opened.size() > 1)
-    return Error(Reason::kConflict,
-                 opened.begin()->second + " and " + opened.rbegin()->second +
-                     " have different passwords; on the server, name one of them with --backup-destination");
-  if (!opened.empty()) return opened.begin()->first;
-  const std::string shared = read_password_file(shared_password_path(options)).value_or("");
-  if (shared == passwords->front()) return shared;
-  if (!shared.empty())
-    return Error(
-        Reason::kConflict,
-        "--backup-password-file differs from the password of the earlier backups, and no destination with "
-        "backups is there to try it");
-  MK_TRY(failure);
-  return passwords->front();
+SharedPasswords read_shared(const instance::Options& options) {
+  const auto retired = api::parse_json(read_file(retired_passwords_path(options)).value_or(""), own_data(4));
+  return {read_password_file(shared_password_path(options)).value_or(""),
+          api::strings(retired.value_or(api::Json()), "retired")};
 }
 
-}  // namespace
-
-Result<Catalog> open_with_password(const instance::Options& options, const std::string& address,
-                                   const std::string& scratch, const std::string& cache,
-                                   const std::shared_ptr<restic::Control>& control) {
-  MK_TRY(Destination::open(options, address, "", scratch));
-  MK_ASSIGN(const auto passwords, passwords_of(options));
-  MK_TRY(restic::installed_version());
-  for (std::size_t i = 0;; ++i) {
-    MK_ASSIGN(Destination destination, Destination::open(options, address, passwords[i], scratch));
-    Catalog out(std::move(destination), cache, control, options.backup_bandwidth);
-    if (i + 1 == passwords.size()) return out;
-    if (const auto listed = out.survey(); listed.ok() || !listed.error().is(Reason::kUnauthorized))
-      return out;
-  }
+// After a crash between the files, the present password is among the retired ones, and the Secret wins.
+Result<void> write_shared(const instance::Options& options, const SharedPasswords& passwords) {
+  const SharedPasswords before = read_shared(options);
+  if (passwords == before) return ok();
+  MK_TRY(make_dirs(options.paths().backup(), 0700));
+  if (passwords.has_retired(before.present)) MK_TRY(remove_tree(password_shown_mark(options)));
+  if (passwords.retired != before.retired)
+    MK_TRY(write_file(retired_passwords_path(options),
+                      api::to_json(api::JsonObject{{"retired", api::texts(passwords.retired)}}), 0600));
+  return passwords.present.empty() ? ok() : write_password(shared_password_path(options), passwords.present);
 }
 
-// A restore brings back what the password is derived from.
-Result<void> ensure_password(const Server& server) {
-  if (file_exists(own_password_path(server.options))) return ok();
-  return write_password(
-      own_password_path(server.options),
-      pki::sha256_hex("mk backup password " + server.files.encryption_secret).substr(0, 32));
+SharedPasswords open_secret(const Server& server, const api::Object& secret) {
+  const auto text =
+      pki::unseal(server.files.encryption_key(), api::secret_value(secret, kSealedKey), kSealedPasswords);
+  if (!text.ok()) return {api::secret_value(secret, kUnsealedKey)};
+  return api::record::parse<SharedPasswords>(*text, own_data(4)).value_or(SharedPasswords());
 }
 
-Result<void> adopt_password(const instance::Options& options, const std::string& password) {
-  MK_TRY(write_password(own_password_path(options), password));
-  MK_TRY(write_password(shared_password_path(options), password));
-  return write_file(password_shown_mark(options), "", 0600);
+// The cluster's Secret, and what it and this server's files know together.
+struct Agreement {
+  api::Object secret;
+  SharedPasswords passwords;
+};
+
+rt::Task<Result<Agreement>> read_agreement(const Run& run) {
+  const instance::Options& options = run.server.options;
+  Agreement out;
+  MK_CO_ASSIGN(out.secret, co_await run.find(kSecrets, password_secret()));
+  out.passwords = read_shared(options);
+  out.passwords.merge(open_secret(run.server, out.secret));
+  // Once the password has changed, the administrator chooses the next one through the file.
+  if (!out.passwords.retired.empty() && !options.backup_password_file.empty())
+    out.passwords.merge({read_password_file(options.backup_password_file).value_or("")});
+  co_return out;
 }
 
-std::string password_shown_mark(const instance::Options& options) {
-  return options.paths().backup() + "/password-shown";
-}
-
-Result<std::string> show_password(const instance::Options& options) {
-  MK_ASSIGN(std::string password, tried_password(options));
-  if (file_exists(options.paths().backup())) MK_TRY(write_file(password_shown_mark(options), "", 0600));
-  return password;
-}
-
-namespace {
-
-rt::Task<Result<void>> publish_password(const Run& run, std::string password) {
-  MK_CO_TRY(write_password(shared_password_path(run.server.options), password));
+rt::Task<Result<void>> write_secret(const Run& run, Agreement agreement) {
+  const auto& [present, passwords] = agreement;
+  const SharedPasswords stored = open_secret(run.server, present);
+  const bool is_sealed = api::secret_value(present, kUnsealedKey).empty();
+  const bool is_current =
+      stored.present == passwords.present && stored.retired.size() == passwords.retired.size();
+  if (is_sealed && is_current) co_return ok();
   const api::Key key = password_secret();
-  MK_CO_ASSIGN(const api::Object present, co_await run.find(kSecrets, key));
-  if (api::secret_value(present, kPasswordKey) == password) co_return ok();
+  const std::string text = api::to_json(api::record::encode(passwords));
   api::Draft<api::corev1::Secret> secret;
   secret.set_kind();
   secret.metadata().ns().set(key.ns);
   secret.metadata().name().set(key.name);
-  secret.data()[kPasswordKey].set(base64_encode(password));
+  if (present) secret.metadata().resource_version().set(present.resource_version());
+  secret.data()[kSealedKey].set(
+      base64_encode(pki::seal(run.server.files.encryption_key(), text, kSealedPasswords)));
   MK_CO_TRY(present ? co_await run.update(kSecrets, secret.finish())
                     : co_await run.create(kSecrets, key.ns, secret.finish()));
   co_return ok();
 }
 
+rt::Task<Result<void>> publish_password(const Run& run, std::string password) {
+  MK_CO_ASSIGN(Agreement agreement, co_await read_agreement(run));
+  agreement.passwords.merge({std::move(password)});
+  MK_CO_TRY(write_shared(run.server.options, agreement.passwords));
+  co_return co_await write_secret(run, std::move(agreement));
+}
+
 }  // namespace
+
+Result<std::vector<std::string>> known_passwords(const instance::Options& options) {
+  const SharedPasswords shared = read_shared(options);
+  const bool is_given = !options.backup_password_file.empty();
+  std::vector<std::string> paths, out;
+  if (is_given) paths.push_back(options.backup_password_file);
+  for (const std::string& path : {shared_password_path(options), own_password_path(options)})
+    if ((!is_given || !shared.retired.empty()) && file_exists(path)) paths.push_back(path);
+  for (const std::string& path : paths) {
+    MK_ASSIGN(std::string password, read_password_file(path));
+    if (!shared.has_retired(password) && std::ranges::count(out, password) == 0)
+      out.push_back(std::move(password));
+  }
+  if (out.empty())
+    return Error(Reason::kNotFound,
+                 "this machine has no backup password; give it with --backup-password-file");
+  out.insert(out.end(), shared.retired.rbegin(), shared.retired.rend());
+  return out;
+}
+
+std::string shared_password(const instance::Options& options) {
+  return read_shared(options).present;
+}
+
+bool is_retired(const instance::Options& options, const std::string& password) {
+  return read_shared(options).has_retired(password);
+}
+
+Result<void> ensure_password(const Server& server) {
+  if (file_exists(own_password_path(server.options))) return ok();
+  return write_password(own_password_path(server.options), derived_password(server));
+}
+
+Result<void> adopt_passwords(const instance::Options& options, const Destination& destination) {
+  SharedPasswords found;
+  for (const std::string& each : destination.passwords()) {
+    if (each.empty()) continue;
+    found.retire(found.present);
+    found.present = each;
+  }
+  SharedPasswords passwords = read_shared(options);
+  passwords.merge(found);
+  MK_TRY(write_password(own_password_path(options), passwords.present));
+  MK_TRY(write_shared(options, passwords));
+  return passwords.present == found.present ? mark_password_shown(options) : ok();
+}
+
+Result<void> mark_password_shown(const instance::Options& options) {
+  return file_exists(options.paths().backup()) ? write_file(password_shown_mark(options), "", 0600) : ok();
+}
+
+bool owner_has_password(const instance::Options& options) {
+  if (file_exists(password_shown_mark(options))) return true;
+  return !options.backup_password_file.empty() &&
+         !is_retired(options, read_password_file(options.backup_password_file).value_or(""));
+}
 
 // Only the administrator's choice replaces the shared password, which may be the only one of a destination.
 rt::Task<Result<void>> share_password(const Run& run, std::string password) {
@@ -169,20 +232,30 @@ rt::Task<Result<void>> share_adopted_password(const Run& run) {
   co_return co_await publish_password(run, std::move(password));
 }
 
+// A cluster that takes no writes must still be able to restore.
 rt::Task<Result<void>> fetch_shared_password(const Run& run) {
-  MK_CO_ASSIGN(const api::Object secret, co_await run.find(kSecrets, password_secret()));
-  const std::string password = api::secret_value(secret, kPasswordKey);
-  co_return password.empty() ? ok() : write_password(shared_password_path(run.server.options), password);
+  MK_CO_ASSIGN(Agreement agreement, co_await read_agreement(run));
+  MK_CO_TRY(write_shared(run.server.options, agreement.passwords));
+  if (const auto written = co_await write_secret(run, std::move(agreement)); !written.ok())
+    Log("node").warn("cannot share the backup password with other servers", "error",
+                     written.error().message());
+  co_return ok();
 }
 
-rt::Task<Result<api::Json>> describe_password(const Run& run) {
+// The password also changes while backups are off, because each holder of the cluster's keys can derive it.
+rt::Task<Result<api::Json>> change_password(const Run& run) {
   const instance::Options& options = run.server.options;
-  MK_CO_TRY(check_backups_on(options));
-  MK_CO_TRY(co_await fetch_shared_password(run));
-  MK_CO_ASSIGN(const std::string password,
-               co_await run.blocking([options] { return show_password(options); }));
+  MK_CO_ASSIGN(const auto records, co_await read_records(run, false));
+  MK_CO_ASSIGN(Agreement agreement, co_await read_agreement(run));
+  SharedPasswords& passwords = agreement.passwords;
+  for (const std::string& path : {own_password_path(options), options.backup_password_file})
+    passwords.retire(read_password_file(path).value_or(""));
+  passwords.retire(derived_password(run.server));
+  passwords.replace_with(random_token(32));
+  MK_CO_TRY(co_await write_secret(run, agreement));
+  MK_CO_TRY(write_shared(options, passwords));
   co_return api::Json(
-      api::JsonObject{{"password", password}, {"destinations", api::texts(options.backup_destinations)}});
+      api::JsonObject{{"hasBackups", !records.empty() || !options.backup_destinations.empty()}});
 }
 
 }  // namespace mk::backup

@@ -11,6 +11,7 @@
 #include "mk/apiserver/node_names.h"
 #include "mk/pki/certificate.h"
 #include "password.h"
+#include "password_epochs.h"
 #include "repository_access.h"
 
 namespace mk::backup {

@@ -15,6 +15,7 @@
 #include "pruning.h"
 #include "repair.h"
 #include "retention.h"
+#include "saved_credentials.h"
 #include "selection.h"
 #include "site_files.h"
 #include "spare_files.h"
@@ -79,7 +80,7 @@ rt::Task<Result<void>> save_cluster(const Run& run, std::string directory) {
   options.snapshot_compress = false;  // restic deduplicates the pages
   options.snapshot_retention = 0;
   MK_CO_TRY(make_dirs(directory, 0700));
-  MK_CO_TRY(co_await run.server.snapshots.save("backup", options));
+  MK_CO_TRY(co_await run.server.snapshots.save("backup", options, snapshots::StateForm::kReadable));
   MK_CO_ASSIGN(const auto volumes, co_await volume_directories(run));
   co_return co_await run.blocking(
       [options = run.server.options, token = run.server.files.token, volumes, directory] {
@@ -151,6 +152,7 @@ class Saving {
     MK_CO_TRY(co_await prepare());
     MK_CO_TRY(co_await run_.blocking([parent = parent_] { return parent.remove(); }));
     MK_CO_TRY(co_await save_cluster(run_, directory_));
+    MK_CO_TRY(co_await check_password());
     MK_CO_ASSIGN(manifest_, co_await select());
     // restic reuses what a repository has without reading it, so a damaged one gets no new backup.
     for (Entry& entry : manifest_.entries)
@@ -227,6 +229,7 @@ class Saving {
     MK_CO_TRY(co_await repair_damage(run_, ledger_));
     MK_CO_TRY(
         co_await run_.blocking([catalog = catalog_] { return catalog.destination().check_writable(); }));
+    if (!ledger_.listing.repositories.empty()) MK_CO_TRY(co_await save_credentials(run_, ledger_));
     site_ = ledger_.site_repository();
     if (const Damage* damage = record_.damage_of(site_))
       co_return Error(Reason::kServiceUnavailable,
@@ -239,13 +242,21 @@ class Saving {
     if (!identity.ok() && identity.error().is(Reason::kInvalid))
       record_.add_damage(site_, identity.error().message());
     MK_CO_ASSIGN(record_.identity, std::move(identity));
+    const bool is_first = ledger_.listing.repositories.empty();
     if (std::ranges::count(ledger_.listing.repositories, site_) == 0)
       ledger_.listing.repositories.push_back(site_);
     if (const auto shared = co_await share_password(run_, catalog_.destination().password_of(site_));
         !shared.ok())
       Log("node").warn("cannot share the backup password with other servers", "error",
                        shared.error().message());
-    co_return ok();
+    co_return is_first ? co_await save_credentials(run_, ledger_) : ok();
+  }
+
+  // The snapshot may have keys that the holder of a retired password must not get.
+  rt::Task<Result<void>> check_password() {
+    MK_CO_TRY(co_await fetch_shared_password(run_));
+    if (!is_retired(run_.server.options, catalog_.destination().passwords().back())) co_return ok();
+    co_return Error(Reason::kConflict, "the password was changed during the backup, so it must be repeated");
   }
 
   // Each entry gets the present generation of its repository.
@@ -256,8 +267,8 @@ class Saving {
       for (const Entry& entry : earlier.entries)
         generations[first_generation(entry.repository)] = entry.repository;
     for (Entry& entry : out.entries) {
-      entry.repository =
-          record_.successor_of(generations.try_emplace(entry.repository, entry.repository).first->second);
+      const std::string& last = generations.try_emplace(entry.repository, entry.repository).first->second;
+      entry.repository = record_.successor_of(in_epoch(last, catalog_.destination().epoch()));
     }
     co_return out;
   }
@@ -342,7 +353,7 @@ class Saving {
   const Run& run_;
   Ledger& ledger_;
   DestinationRecord& record_;
-  const Catalog catalog_;
+  const Catalog& catalog_;
   // The thread of a cancelled run may still use its own directory.
   const volumes::Scratch parent_ = volumes::Scratch::for_site_files(run_.server.options.paths().backup());
   const std::string directory_ = parent_.path() + "/" + run_.id;

@@ -20,11 +20,8 @@ namespace {
 
 constexpr std::size_t kObjectsInPage = 50;
 
-// The backup has the token of its own time, which opens the snapshot's secrets whatever was rotated since.
-Result<std::string> saved_root_key(const snapshots::SnapshotFacts& facts, const std::string& directory) {
-  MK_ASSIGN(const std::string token, read_file(directory + "/" + kTokenFile));
-  MK_ASSIGN(const std::string shared, instance::unseal_secrets(facts.secrets, std::string(trim(token))));
-  MK_ASSIGN(const api::Json secrets, api::parse_json(shared, own_data()));
+Result<std::string> saved_root_key(const snapshots::OpenedSnapshot& opened) {
+  MK_ASSIGN(const api::Json secrets, api::parse_json(opened.secrets, own_data()));
   const api::Json* secret = api::object(secrets, "files").if_contains("tls/encryption.key");
   if (secret == nullptr || !secret->is_string())
     return Error(Reason::kInvalid, "the snapshot lacks the key of its encrypted objects");
@@ -68,13 +65,18 @@ Result<void> SavedState::unpack() {
   const auto name =
       std::ranges::find_if(names, [](const std::string& each) { return !each.starts_with('.'); });
   if (name == names.end()) return Error(Reason::kInvalid, "the backup holds no snapshot of the cluster");
-  MK_ASSIGN(const auto facts,
-            snapshots::extract_state(*store::make_real_disk(), folder + "/" + *name, state));
+  const std::string file = folder + "/" + *name;
+  const auto disk = store::make_real_disk();
+  // The backup has the token of its own time, which opens the snapshot whatever was rotated since.
+  MK_ASSIGN(const std::string token, read_file(directory_ + "/" + kTokenFile));
+  MK_ASSIGN(const auto facts, snapshots::read_snapshot_facts(*disk, file));
+  MK_ASSIGN(const auto opened, snapshots::open_snapshot(facts, std::string(trim(token))));
+  MK_TRY(snapshots::extract_state(*disk, file, opened, state));
   MK_TRY(remove_tree(folder));
   MK_ASSIGN(reader_, store::StateReader::open(state));
   MK_ASSIGN(const store::Range ring, reader_->range(instance::kRingKey, "", 1));
   if (ring.entries.empty()) return ok();
-  MK_ASSIGN(const std::string root_key, saved_root_key(facts, directory_));
+  MK_ASSIGN(const std::string root_key, saved_root_key(opened));
   MK_ASSIGN(ring_, instance::decode_ring(ring.entries.front().value.view(), root_key));
   return ok();
 }

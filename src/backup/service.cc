@@ -20,6 +20,7 @@
 #include "operation_steps.h"
 #include "password.h"
 #include "restore.h"
+#include "saved_credentials.h"
 #include "schedule.h"
 #include "site_restore.h"
 #include "turn.h"
@@ -62,6 +63,13 @@ class BackupService : public Service {
     if (Browser::answers(call)) co_return co_await browser_.operate(std::move(call), tasks_);
     if (call.method == "POST" && is_job_verb(call.rest))
       co_return add_job({std::move(call.rest), std::move(call.body)});
+    if (call.method == "POST" && call.rest == "change-password") {
+      Activity unseen;
+      const Run run{server_, unseen};
+      auto changed = co_await change_password(run);
+      status_.report(started_, now());
+      co_return changed;
+    }
     if (call.method == "POST" && (call.rest == "list" || call.rest == "password" || call.rest == "cancel"))
       co_return add_job({std::move(call.rest), {}}, true);
     // A server of an earlier release would ignore a field that asks for a dry run, but it refuses this verb.
@@ -126,6 +134,8 @@ class BackupService : public Service {
     MK_TRY(remove_tree(options.paths().backup() + "/transit"));
     if (!options.backup_destinations.empty()) MK_TRY(ensure_password(server_));
     tasks_.spawn("run backup jobs", work());
+    if (!options.backup_destinations.empty() && !options.is_copy)
+      tasks_.spawn("record revocations in the destinations", keep_saving_credentials(server_));
     tasks_.spawn("report backups", keep_reporting());
     tasks_.spawn("cancel volume operations", keep_cancelling());
     has_tasks_ = true;
@@ -142,6 +152,8 @@ class BackupService : public Service {
   rt::Task<> watch_operations() {
     const Run run{server_, activity_};
     operations_.start(tasks_);
+    (void)co_await fetch_shared_password(
+        run);  // It seals the Secret of v1.37.3+mk.5, and each job repeats it.
     if (const auto seen = co_await find_unfinished(run); !seen.ok() || *seen != Unfinished()) look_again();
   }
 

@@ -14,6 +14,7 @@
 #include "mk/snapshots/snapshots.h"
 #include "password.h"
 #include "restore.h"
+#include "saved_credentials.h"
 #include "selection.h"
 #include "site_files.h"
 #include "succession.h"
@@ -60,12 +61,23 @@ std::vector<DestinationRecord> marked_records(const AllBackups& all) {
   return out;
 }
 
-Result<Manifest> download_site(const instance::Options& options, const Choice& choice,
-                               const std::string& directory, std::string& password) {
+struct DownloadedSite {
+  Manifest manifest;
+  Destination destination;
+  std::vector<snapshots::LaterCredentials> credentials;
+};
+
+Result<DownloadedSite> download_site(const instance::Options& options, const Choice& choice,
+                                     const std::string& directory) {
   MK_TRY(check_settings(options));
   MK_ASSIGN(const AllBackups all,
             find_backups(options, directory + "/transit", "", std::make_shared<restic::Control>()));
   for (const std::string& note : all.notes) fmt::print("warning: {}\n", note);
+  if (all.has_later_password && choice.number == 0)
+    return Error(Reason::kUnauthorized,
+                 "this password is not the newest one. Give the output of `mk backup password` from after "
+                 "the last `mk certificate rotate-ca`. If that is lost, --number chooses one of the earlier "
+                 "backups, which `mk backup list` shows");
   if (all.backups.empty())
     return Error(Reason::kNotFound, join(options.backup_destinations, " and ") +
                                         " holds no backup; check the path, and that its disk is mounted");
@@ -78,7 +90,6 @@ Result<Manifest> download_site(const instance::Options& options, const Choice& c
   if (auto restored = catalog.program(backup.repository).restore(backup.snapshot, directory); !restored.ok())
     return std::move(restored).error().wrap(
         fmt::format("backup {} could not be read; --number chooses another", backup.number));
-  password = catalog.destination().password_of(backup.repository);
   ChosenBackup chosen;
   MK_ASSIGN(chosen.manifest, choice.number == 0 ? load_freshest(all, *found) : catalog.load(backup));
   const auto records = marked_records(all);
@@ -94,7 +105,7 @@ Result<Manifest> download_site(const instance::Options& options, const Choice& c
                                                 join(lost, ", "), backup.number));
   for (const std::string& subject : lost)
     fmt::print("warning: {}: the destination has lost its data, so its restore waits\n", subject);
-  return std::move(chosen.manifest);
+  return DownloadedSite{chosen.manifest, catalog.destination(), read_saved_credentials(all, chosen.manifest)};
 }
 
 // The plan is written first, so that no start follows the reset without it. It counts once the cluster's id
@@ -118,8 +129,8 @@ Result<void> write_site_plan(const instance::Options& options, const Manifest& m
 
 Result<void> restore_site_from(instance::Options& options, const Choice& choice,
                                const std::string& directory) {
-  std::string password;
-  MK_ASSIGN(const Manifest manifest, download_site(options, choice, directory, password));
+  MK_ASSIGN(const DownloadedSite site, download_site(options, choice, directory));
+  const Manifest& manifest = site.manifest;
   const auto snapshots = names_in(directory + "/" + kSnapshotDirectory);
   const auto snapshot =
       std::ranges::find_if(snapshots, [](const std::string& name) { return !name.starts_with('.'); });
@@ -131,9 +142,9 @@ Result<void> restore_site_from(instance::Options& options, const Choice& choice,
   reset.token = trim(token);
   reset.cluster_reset = true;
   reset.cluster_reset_restore_path = fmt::format("{}/{}/{}", directory, kSnapshotDirectory, *snapshot);
-  if (snapshots::reset_cluster(std::move(reset)) != 0)
+  if (snapshots::reset_cluster(std::move(reset), site.credentials) != 0)
     return Error(Reason::kInternalError, "the site was not restored");
-  MK_TRY(adopt_password(options, password));
+  MK_TRY(adopt_passwords(options, site.destination));
   MK_ASSIGN(const std::string settings, install_site_files(options, directory));
   if (!settings.empty())
     fmt::print("The old server's settings are in {}, without its name and addresses.\n", settings);

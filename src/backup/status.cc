@@ -202,8 +202,7 @@ Status::Problems Status::problems(api::Seconds started, api::Seconds now) const 
   if (!marks_error.empty())
     add("", {"", "RestoreWaiting", "the restore of the site cannot continue yet: " + marks_error,
              run_on_cluster("mk kubectl get validatingwebhookconfigurations,mutatingwebhookconfigurations")});
-  if (newest() != nullptr && options_.backup_password_file.empty() &&
-      !file_exists(password_shown_mark(options_)))
+  if (newest() != nullptr && !owner_has_password(options_))
     add("", {"", "BackupPasswordNotSaved",
              "no backup can be restored on another machine without the password, which only the servers have",
              Advice::next_step(AdviceStep::on_machine("mk backup password"),

@@ -282,12 +282,20 @@ int run_quiet_job(const AdminFlags& flags, const std::string& verb, const api::J
 }
 
 int print_password(const AdminFlags& flags, const std::vector<std::string>& own_arguments, bool is_json) {
-  const auto answer = ask_or_read(flags, own_arguments, "password", [&flags]() -> Result<api::Json> {
-    MK_ASSIGN(const std::string password, backup::show_password(flags.options()));
-    return api::Json(api::JsonObject{{"password", password}});
+  std::optional<backup::ShownPassword> local;
+  const auto answer = ask_or_read(flags, own_arguments, "password", [&]() -> Result<api::Json> {
+    MK_ASSIGN(local, backup::show_password(flags.options()));
+    return api::Json();
   });
   if (!answer.ok()) return fail("backup", answer.error());
-  const std::string password(api::str(*answer, "password"));
+  const auto shown = local ? *local : backup::unseal_password(flags.options(), *answer);
+  if (!shown.ok()) return fail("backup", shown.error());
+  // The server ends the finding BackupPasswordNotSaved with its next report, which this request causes.
+  if (!local) (void)ask_server(flags.kubeconfig(), Question{"GET", "/mk/v1/backup"});
+  for (const std::string& address : shown->outdated)
+    fmt::print(stderr, "warning: {} has the earlier password until its next backup, so keep that one too\n",
+               terminal_text(address));
+  const std::string& password = shown->password;
   if (is_json)
     print_json(api::JsonObject{{"password", password}});
   else

@@ -65,23 +65,34 @@ Result<api::Json> change_keys(const KubeconfigChoice& kubeconfig, const char* pa
   return ask_server(kubeconfig, Question{"POST", path, api::to_json(body)});
 }
 
-int replace_authorities(const KubeconfigChoice& kubeconfig, bool retire) {
-  const auto done = change_keys(kubeconfig, "/mk/v1/authorities", {{"retire", retire}});
+// Each backup has the keys of the CAs, so the new ones need a password that no earlier holder knows.
+int rotate_authorities(const KubeconfigChoice& kubeconfig) {
+  const auto done = change_keys(kubeconfig, "/mk/v1/authorities", {{"retire", false}});
+  if (!done.ok()) return fail("certificate", done.error());
+  const auto changed = change_keys(kubeconfig, "/mk/v1/backup/change-password", {});
+  if (!changed.ok())
+    return fail("certificate",
+                Error(changed.error())
+                    .wrap("the CAs are new, but the backup password is not, so run this command again"));
+  std::puts(
+      "The cluster has new CAs. Agents switch within ten minutes, and pods receive the CAs in their ca.crt.\n"
+      "Existing kubeconfigs stay valid until `mk certificate retire-ca`.\n"
+      "After a leak, also run `mk token rotate` and `mk certificate rotate-service-account-key` now.");
+  if (api::flag(*changed, "hasBackups"))
+    std::puts(
+        "The backups have a new password, and the next backup uploads all data again.\n"
+        "Run `mk backup password` now, and keep its output outside the cluster. A restore needs it.");
+  return 0;
+}
+
+int retire_authorities(const KubeconfigChoice& kubeconfig) {
+  const auto done = change_keys(kubeconfig, "/mk/v1/authorities", {{"retire", true}});
   if (!done.ok()) return fail("certificate", done.error());
   std::puts(
-      retire ? "The earlier CAs are retired. Servers close the connections that use their certificates now, "
-               "and\n"
-               "the kubelets of agents within ten minutes. "
-               "Users with an earlier kubeconfig need a new one."
-             : "The cluster has new CAs. Agents switch within ten minutes, and pods receive the CAs in their "
-               "ca.crt.\n"
-               "Existing kubeconfigs and tokens stay valid until `mk certificate retire-ca`.");
-  std::puts(
-      "The passwords of the join tokens have not changed, and the server token gives access to the new CAs' "
-      "keys.\n"
-      "If a token may have leaked, run `mk token rotate`, and then `mk certificate rotate-ca` and "
-      "`retire-ca` again.\n"
-      "Service account tokens are not affected; see `mk certificate rotate-service-account-key`.");
+      "The earlier CAs are retired. Servers close the connections that use their certificates now, and\n"
+      "the kubelets of agents within ten minutes.\n"
+      "All credentials of `mk kubeconfig` and all bootstrap tokens are revoked. Create new ones.\n"
+      "After a leak, also run `mk certificate retire-service-account-keys`.");
   return 0;
 }
 
@@ -117,8 +128,8 @@ int certificate(std::vector<std::string> arguments) {
   const std::string folder = flags.options().paths().tls() + "/";
   if (verb == "check") return check_certificates(folder, call.is_json);
   if (verb == "rotate") return rotate_certificates(folder);
-  if (verb == "rotate-ca" || verb == "retire-ca")
-    return replace_authorities(flags.kubeconfig(), verb == "retire-ca");
+  if (verb == "rotate-ca") return rotate_authorities(flags.kubeconfig());
+  if (verb == "retire-ca") return retire_authorities(flags.kubeconfig());
   return replace_account_keys(flags.kubeconfig(), verb == "retire-service-account-keys",
                               call.operands.empty() ? "" : call.operands[0]);
 }

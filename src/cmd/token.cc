@@ -137,7 +137,9 @@ int rotate_tokens(const KubeconfigChoice& kubeconfig, bool agent, bool server, c
   if (agent) std::puts("  agents    `mk token create` prints theirs");
   if (server) {
     std::puts("  servers   the file server/server-token in a server's data directory holds theirs");
-    std::puts("Restoring an earlier snapshot requires the old server token.");
+    std::puts(
+        "Keep the new server token outside the cluster, because the next snapshots need it. Restoring an "
+        "earlier\nsnapshot requires the old server token.");
   }
   return 0;
 }

@@ -1,8 +1,10 @@
 #include "authority_keeper.h"
 
 #include "mk/api/json.h"
+#include "mk/api/resource.h"
 #include "mk/base/log.h"
 #include "mk/base/retried_work.h"
+#include "revocation_keeper.h"
 
 namespace mk::credentials {
 
@@ -15,6 +17,17 @@ constexpr rt::Duration kAgreeAgain = std::chrono::seconds(10), kLookForEnd = std
 
 api::Json description_of(const instance::ServerFiles& files) {
   return api::parse_json(instance::describe_authorities(files.ca, files.peer_ca), own_data(8)).value();
+}
+
+// A token does not depend on the CAs, so its holder could go on with a copy of the new CA's certificate.
+rt::Task<Result<void>> revoke_tokens(client::Client& admin) {
+  MK_CO_ASSIGN(const auto secrets,
+               co_await admin.list(api::resources::kSecrets, "kube-system", client::ListOptions()));
+  for (const api::Object& secret : secrets.items)
+    if (holds_credential(secret))
+      MK_CO_TRY(client::ignore_not_found(
+          co_await admin.remove(api::resources::kSecrets, secret.key(), client::DeleteOptions())));
+  co_return ok();
 }
 
 }  // namespace
@@ -73,6 +86,7 @@ rt::Task<Result<void>> AuthorityKeeper::replace(bool retire) {
   if (!found.json.is_null()) take(found.json);
   instance::ServerFiles next;
   if (retire) {
+    MK_CO_TRY(co_await revoke_tokens(*admin_));
     next.ca = instance::alone(files_.ca);
     next.peer_ca = instance::alone(files_.peer_ca);
   } else {

@@ -27,7 +27,8 @@ class AuthorityKeeper {
   rt::Task<> stop() { return group_.stop(); }
 
   // POST /mk/v1/authorities: new CAs, which those before them vouch for. With {"retire": true}: those before
-  // count no longer, and neither do the client CAs of a migration.
+  // count no longer, and neither do the client CAs of a migration, bootstrap tokens and the credentials of
+  // `mk kubeconfig`.
   rt::Task<Result<api::Json>> operate(apiserver::OperationCall call, bool has_witness);
 
  private:

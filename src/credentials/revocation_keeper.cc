@@ -17,13 +17,8 @@ constexpr Log kLog("node");
 constexpr std::size_t kDeletedTokensMax = 1024;
 constexpr std::string_view kBootstrapTokenPrefix = "bootstrap-token-";
 
-// The token of `mk kubeconfig` is bound to its Secret, so the deletion of either kind revokes a token.
-bool holds_bootstrap_token(const api::Object& secret) {
-  return secret.name().starts_with(kBootstrapTokenPrefix) || secret.name().starts_with("mk-kubeconfig-");
-}
-
 bool is_valid_token(const api::Object& secret) {
-  return holds_bootstrap_token(secret) && !secret.deleting();
+  return holds_credential(secret) && !secret.deleting();
 }
 
 std::string user_of_token(const api::Object& secret) {
@@ -52,6 +47,12 @@ instance::Revocations revocations_in(const api::Objects& secrets) {
 
 }  // namespace
 
+// The token of `mk kubeconfig` is bound to its Secret. The servers replace the front proxy's deleted key.
+bool holds_credential(const api::Object& secret) {
+  return secret.name().starts_with(kBootstrapTokenPrefix) || secret.name().starts_with("mk-kubeconfig-") ||
+         secret.name() == "mk-front-proxy";
+}
+
 rt::Task<Result<void>> RevocationKeeper::start(apiserver::ApiServer& api, client::Client& admin) {
   api_ = &api;
   admin_ = &admin;
@@ -67,7 +68,7 @@ rt::Task<Result<void>> RevocationKeeper::start(apiserver::ApiServer& api, client
   record();
   // An informer would be too late: the removal of a node ends all watches, and the informer then pauses.
   api.on_system_secret([this](const api::Object& secret) {
-    if (holds_bootstrap_token(secret) || secret.name() == kJoinTokensSecret ||
+    if (holds_credential(secret) || secret.name() == kJoinTokensSecret ||
         !apiserver::removed_node_of(secret).empty() ||
         known_.nodes.contains(apiserver::read_node_claim(secret).name))
       record();

@@ -12,6 +12,9 @@
 
 namespace mk::credentials {
 
+// Whether the deletion of this Secret of kube-system revokes a credential.
+bool holds_credential(const api::Object& secret);
+
 // Keeps this server's record of removed nodes and deleted tokens current, and applies it again after a
 // restore. A revocation is in the record before its writer gets a response.
 class RevocationKeeper {

@@ -13,6 +13,7 @@ namespace {
 using Cipher = Handle<EVP_CIPHER_CTX, EVP_CIPHER_CTX_free>;
 
 constexpr std::size_t kNonce = 12, kTag = 16;
+static_assert(kNonce + kTag == kSealOverhead);
 constexpr int kRounds = 600'000;  // OWASP's advice for PBKDF2 with SHA-256
 
 const unsigned char* raw(std::string_view bytes) {

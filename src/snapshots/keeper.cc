@@ -112,7 +112,7 @@ rt::Task<> SnapshotKeeper::catch_up() {
 }
 
 rt::Task<> SnapshotKeeper::save_scheduled() {
-  const auto saved = co_await save(options_.snapshot_name, options_);
+  const auto saved = co_await save(options_.snapshot_name, options_, StateForm::kEncrypted);
   if (!saved.ok()) kLog.error("cannot save a snapshot", "error", saved.error().message());
   if (!saved.ok()) instance::set_health_note(instance::HealthNote::kSnapshot, saved.error().message());
   // The uploader reports its own failures.
@@ -125,7 +125,7 @@ rt::Task<Result<api::Json>> SnapshotKeeper::operate(apiserver::OperationCall cal
     co_return Error(Reason::kMethodNotAllowed, "a snapshot is saved with POST");
   instance::Options options = options_;
   std::string kind = read_save_request(call.body, options);
-  MK_CO_ASSIGN(Snapshot saved, co_await save(std::move(kind), options));
+  MK_CO_ASSIGN(Snapshot saved, co_await save(std::move(kind), options, StateForm::kEncrypted));
   if (options.s3.on && !options_.is_copy) {
     auto sent = co_await uploader_.upload(std::move(options), saved.name);
     if (!sent.ok())
@@ -141,7 +141,7 @@ rt::Task<Result<api::Json>> SnapshotKeeper::operate(apiserver::OperationCall cal
   co_return api::Json(std::move(out));
 }
 
-rt::Task<Result<Snapshot>> SnapshotKeeper::save(std::string kind, instance::Options options) {
+rt::Task<Result<Snapshot>> SnapshotKeeper::save(std::string kind, instance::Options options, StateForm form) {
   if (!is_kind(kind))
     co_return Error(Reason::kInvalid, "a snapshot's name has letters, digits, \"-\", \"_\" and \".\" only");
   while (saving_) co_await free_.wait();
@@ -153,22 +153,35 @@ rt::Task<Result<Snapshot>> SnapshotKeeper::save(std::string kind, instance::Opti
   const std::unique_ptr<SnapshotKeeper, decltype(end)> turn(this, end);
 
   const Places places = Places::local(options);
-  const std::string copy = places.scratch() + "/state.db";
-  const auto prepare = [places, store = instance::store_dir(options_), compress = options.snapshot_compress] {
-    return make_room(places, store, compress);
+  // The readable copy stays in the data directory, because others may read the disk of --snapshot-dir.
+  instance::Options in_data_directory = options;
+  in_data_directory.snapshot_dir.clear();
+  const Places staging = form == StateForm::kEncrypted ? Places::local(in_data_directory) : places;
+  const std::string copy = staging.scratch() + "/state.db";
+  const auto reserve = [this, store = instance::store_dir(options_)](const Places& each) {
+    return process_.pool.run([each, store] { return make_room(each, store); });
   };
-  MK_CO_ASSIGN(const auto room, co_await process_.pool.run(prepare));
+  MK_CO_ASSIGN(const auto room, co_await reserve(places));
+  std::shared_ptr<DiskGrant> room_of_copy;
+  if (form == StateForm::kEncrypted) {
+    MK_CO_ASSIGN(room_of_copy, co_await reserve(staging));
+  }
   auto copied = co_await copy_state(copy);
   if (copied.ok()) {
     auto verified = co_await verify(places, copy);
     if (!verified.ok()) copied = std::move(verified).error();
   }
   if (!copied.ok()) {
-    const auto clean = [places] { return clear(places.disk(), places.scratch()); };
+    const auto clean = [staging] { return clear(staging.disk(), staging.scratch()); };
     (void)co_await process_.pool.run(clean);
     co_return std::move(copied).error().wrap("no snapshot was saved in " + places.folder());
   }
-  Job job{places, {}, std::move(kind), files_.token, instance::share_secrets(files_, options_), 0};
+  const std::string token = files_.token;
+  Job job{places,
+          {},
+          std::move(kind),
+          protect_snapshot(form, instance::share_secrets(files_, options_), token),
+          0};
   // What somebody has asked for goes when somebody says so.
   if (job.kind == options_.snapshot_name) job.keep = static_cast<std::size_t>(options.snapshot_retention);
   job.facts.cluster = files_.cluster_id;
@@ -181,7 +194,7 @@ rt::Task<Result<Snapshot>> SnapshotKeeper::save(std::string kind, instance::Opti
   MK_CO_ASSIGN(Snapshot saved, co_await process_.pool.run(work));
   if (options.snapshot_dir == options_.snapshot_dir) {  // that of a backup is not kept here
     instance::set_health_note(instance::HealthNote::kSnapshot, "");
-    if (job.password == files_.token) (void)remove_tree(options_.paths().token_changed_mark());
+    if (token == files_.token) (void)remove_tree(options_.paths().token_changed_mark());
   }
   kLog.info("saved a snapshot", "name", saved.name, "bytes", saved.size, "revision", job.facts.revision);
   co_return saved;
@@ -218,14 +231,13 @@ rt::Task<Result<void>> SnapshotKeeper::verify(Places places, std::string copy) {
                   *damage + "; older snapshots are kept, see \"A damaged state\" in docs/backup.md");
 }
 
-Result<std::shared_ptr<DiskGrant>> SnapshotKeeper::make_room(const Places& places, const std::string& store,
-                                                             bool compress) {
+Result<std::shared_ptr<DiskGrant>> SnapshotKeeper::make_room(const Places& places, const std::string& store) {
   store::Disk& disk = places.disk();
   if (auto made = clear(disk, places.scratch()); !made.ok())
     return std::move(made).error().wrap("cannot use --snapshot-dir");
   MK_ASSIGN(const std::uint64_t size, instance::state_size(store));
   auto room = std::make_shared<DiskGrant>(places.folder(), Reserve::kStore, "the snapshot");
-  const auto granted = room->request(static_cast<std::int64_t>(size) * (compress ? 2 : 1));
+  const auto granted = room->request(static_cast<std::int64_t>(size));
   if (granted.ok()) return room;
   return Error(Reason::kServiceUnavailable, "no snapshot was saved: " + granted.error().message() +
                                                 "; free disk space, or choose another --snapshot-dir");
@@ -242,10 +254,9 @@ Result<Snapshot> SnapshotKeeper::finish(Job job, const std::string& copy, std::i
     path = places.folder() + "/" + prefix + std::to_string(now);
     MK_ASSIGN(taken, disk.exists(path));
   }
-  const auto seal = [&job](const SnapshotFacts& facts) {
-    return seal_snapshot(facts, job.secrets, job.password);
-  };
-  if (auto written = write_snapshot(disk, copy, path, job.facts, seal); !written.ok())
+  if (auto written =
+          write_snapshot(disk, copy, places.scratch() + "/encoded", path, job.facts, job.protection);
+      !written.ok())
     return std::move(written).error().wrap("no snapshot was saved in " + places.folder());
   Snapshot out;
   out.name = path.substr(places.folder().size() + 1);

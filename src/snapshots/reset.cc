@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <cstdio>
 
-#include "authentication.h"
+#include "mk/apiserver/node_names.h"
 #include "mk/base/files.h"
 #include "mk/base/ids.h"
 #include "mk/base/strings.h"
@@ -75,6 +75,7 @@ struct Unpacked {
   std::string state, secrets;  // a file; what servers share
   std::string cluster = {};    // the id that the cluster had then
   std::int64_t revision = 0;
+  std::vector<LaterCredentials> later = {};
 };
 
 Result<Unpacked> unpack(const instance::Options& options) {
@@ -83,8 +84,8 @@ Result<Unpacked> unpack(const instance::Options& options) {
   const auto disk = store::make_real_disk();
   MK_ASSIGN(const SnapshotFacts facts, read_snapshot_facts(*disk, path));
   MK_ASSIGN(const std::string password, password_here(options));
-  MK_ASSIGN(OpenedSnapshot opened, open_snapshot(facts, password));
-  out.secrets = std::move(opened.secrets);
+  MK_ASSIGN(const OpenedSnapshot opened, open_snapshot(facts, password));
+  out.secrets = opened.secrets;
   out.cluster = facts.cluster;
   out.revision = facts.revision;
   if (!opened.authenticated)
@@ -99,11 +100,7 @@ Result<Unpacked> unpack(const instance::Options& options) {
               facts.node.c_str(), static_cast<long long>(facts.revision));
   MK_TRY(disk->make_dirs(instance::store_dir(options) + "/snapshots"));
   out.state = instance::store_dir(options) + "/snapshots/restored.db";
-  MK_ASSIGN(const SnapshotFacts extracted, extract_state(*disk, path, out.state));
-  if (extracted.sha256 != facts.sha256 || extracted.compressed != facts.compressed) {
-    MK_TRY(disk->remove(out.state));
-    return Error(Reason::kInvalid, path + " changed while it was read; copy it to a private directory first");
-  }
+  MK_TRY(extract_state(*disk, path, opened, out.state));
   if (path.ends_with(kFetched)) MK_TRY(disk->remove(path));
   return out;
 }
@@ -134,26 +131,47 @@ Result<void> record_replaced(const instance::Options& options, const quorum::Pee
   return instance::write_replaced_clusters(options.paths(), known);
 }
 
+bool has_token(const instance::DataDirectory& paths) {
+  return !trim(read_file(paths.token()).value_or("")).empty();
+}
+
+// Afterwards this machine knows at least what that server knew, as if it had been a server itself.
+Result<void> learn_credentials(const instance::Options& options, const LaterCredentials& later) {
+  const instance::DataDirectory paths = options.paths();
+  instance::Revocations known = instance::read_revocations(paths).value_or(instance::Revocations());
+  const bool keeps_tokens = known.tokens_revision > later.revocations.tokens_revision && has_token(paths);
+  MK_TRY(instance::restore_secrets(later.secrets, options,
+                                   keeps_tokens ? instance::Tokens::kPresent : instance::Tokens::kGiven));
+  known.tokens_revision = std::max(known.tokens_revision, later.revocations.tokens_revision);
+  for (const auto& [node, removal] : later.revocations.nodes)
+    if (apiserver::refuses_until(removal.removed) > apiserver::refuses_until(known.nodes[node].removed))
+      known.nodes[node] = removal;
+  for (const std::string& uid : later.revocations.deleted_bootstrap_tokens)
+    if (std::ranges::count(known.deleted_bootstrap_tokens, uid) == 0)
+      known.deleted_bootstrap_tokens.push_back(uid);
+  return instance::write_revocations(paths, known);
+}
+
 // The next start applies what this server knows to be revoked (node/revocation_keeper.h).
 Result<void> restore_credentials(instance::Options& options, const Unpacked& unpacked) {
   const instance::DataDirectory paths = options.paths();
+  for (const LaterCredentials& each : unpacked.later) MK_TRY(learn_credentials(options, each));
   const auto revoked = instance::read_revocations(paths);
-  const bool keeps_tokens = revoked.ok() && revoked->tokens_revision > unpacked.revision &&
-                            !trim(read_file(paths.token()).value_or("")).empty();
+  const bool keeps_tokens = revoked.ok() && revoked->tokens_revision > unpacked.revision && has_token(paths);
   MK_TRY(instance::restore_secrets(unpacked.secrets, options,
                                    keeps_tokens ? instance::Tokens::kPresent : instance::Tokens::kGiven));
   options.token.clear();  // it has opened the snapshot, and may be a rotated one
   MK_TRY(keeps_tokens ? write_file(paths.newer_tokens_mark(), "", 0600)
                       : remove_tree(paths.newer_tokens_mark()));
   if (revoked.ok()) {
-    std::puts("Removed nodes and rotated or deleted tokens that this server knows of stay revoked.");
+    std::puts("The nodes, tokens, kubeconfigs and keys that this server knows to be revoked stay revoked.");
     return write_file(paths.restored_mark(), "", 0600);
   }
   std::puts(
       "This machine has no record of what was revoked after the snapshot was saved, so those credentials "
       "work again.\n"
-      "Repeat each `mk node remove`, `mk token rotate`, `mk token delete` and `mk certificate rotate-ca` "
-      "since then.");
+      "Repeat each `mk node remove`, `mk token rotate`, `mk token delete`, `mk kubeconfig revoke` and `mk "
+      "certificate` command since then.");
   return ok();
 }
 
@@ -225,12 +243,14 @@ bool changed_nothing(const Error& error) {
   return error.is(Reason::kConflict) || error.is(Reason::kInvalid) || error.is(Failure::kCorruption);
 }
 
-rt::Task<Result<void>> reset(instance::Process& process, const instance::Options& options) {
+rt::Task<Result<void>> reset(instance::Process& process, const instance::Options& options,
+                             std::vector<LaterCredentials> later) {
   const std::string& snapshot = options.cluster_reset_restore_path;
   MK_CO_TRY(instance::restore_key_files(options.data_dir));
   Unpacked unpacked;
   if (!snapshot.empty()) {
     MK_CO_ASSIGN(unpacked, unpack(options));
+    unpacked.later = std::move(later);
   } else if (!file_exists(options.paths().cluster_id())) {
     co_return Error(Reason::kNotFound, "there is no cluster below " + options.data_dir +
                                            "; a new machine needs a snapshot to restore");
@@ -253,8 +273,9 @@ rt::Task<Result<void>> reset(instance::Process& process, const instance::Options
   co_return changed;
 }
 
-rt::Task<> reset_and_tell(instance::Process& process, const instance::Options& options, int& exit_code) {
-  const auto done = co_await reset(process, options);
+rt::Task<> reset_and_tell(instance::Process& process, const instance::Options& options,
+                          std::vector<LaterCredentials> later, int& exit_code) {
+  const auto done = co_await reset(process, options, std::move(later));
   if (!done.ok()) {
     std::fprintf(stderr, "mk: the cluster was not reset: %s\n", done.error().message().c_str());
     exit_code = 1;
@@ -276,7 +297,7 @@ rt::Task<> reset_and_tell(instance::Process& process, const instance::Options& o
 }  // namespace
 
 rt::Task<Result<void>> reset_server(instance::Process& process, const instance::Options& options) {
-  return reset(process, options);
+  return reset(process, options, {});
 }
 
 Result<void> begin_taking_over(const instance::Options& options) {
@@ -305,10 +326,10 @@ Result<void> check_not_half_reset(const instance::Options& options) {
                    "` again");
 }
 
-int reset_cluster(instance::Options options) {
+int reset_cluster(instance::Options options, const std::vector<LaterCredentials>& later) {
   instance::Process process;
   int exit_code = 0;
-  rt::run_until_done(process.loop, reset_and_tell(process, options, exit_code));
+  rt::run_until_done(process.loop, reset_and_tell(process, options, later, exit_code));
   return exit_code;
 }
 

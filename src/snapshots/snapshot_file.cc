@@ -5,21 +5,23 @@
 #include "mk/api/json.h"
 #include "mk/net/gzip.h"
 #include "mk/pki/certificate.h"
+#include "mk/pki/seal.h"
 #include "mk/pki/sha256.h"
 
 namespace mk::snapshots {
 namespace {
 
-constexpr std::int64_t kFormat = 1;
+constexpr std::int64_t kReadableFormat = 1, kEncryptedFormat = 2;
 constexpr std::string_view kSnapshotMagic = "mk snap\n";
 constexpr std::size_t kDigest = 32, kLength = 8, kFooter = kDigest + kLength + 8;
-constexpr std::size_t kReadPiece = 256 << 10;
+constexpr std::size_t kReadPiece = 256
+                                   << 10;  // also the size of an encrypted piece, which is part of the format
 constexpr std::uint64_t kFactsMax = 1 << 20;
 
 // What follows the state: the facts as JSON, their SHA-256, their length, the magic.
 std::string encode_facts(const SnapshotFacts& facts) {
   api::JsonObject out;
-  out["format"] = kFormat;
+  out["format"] = facts.encrypted ? kEncryptedFormat : kReadableFormat;
   out["cluster"] = api::text(facts.cluster);
   out["node"] = api::text(facts.node);
   out["version"] = api::text(facts.version);
@@ -40,11 +42,13 @@ std::string encode_facts(const SnapshotFacts& facts) {
 Result<SnapshotFacts> decode_facts(std::string_view text) {
   MK_ASSIGN(const api::Json json, api::parse_json(text, own_data(4)));
   const std::int64_t format = api::num(json, "format");
-  if (format != kFormat)
+  if (format != kReadableFormat && format != kEncryptedFormat)
     return Error(Reason::kInvalid, "it is of format " + std::to_string(format) + ", written by mk " +
-                                       std::string(api::str(json, "version")) + "; this mk reads format " +
-                                       std::to_string(kFormat) + ": use that version or a newer one");
+                                       std::string(api::str(json, "version")) +
+                                       "; this mk reads formats up to " + std::to_string(kEncryptedFormat) +
+                                       ": use that version or a newer one");
   SnapshotFacts out;
+  out.encrypted = format == kEncryptedFormat;
   out.cluster = api::str(json, "cluster");
   out.node = api::str(json, "node");
   out.version = api::str(json, "version");
@@ -67,8 +71,9 @@ Result<SnapshotFacts> read_facts(store::File& file) {
 template <class Take>
 Result<void> for_each_piece(store::File& file, std::uint64_t size, Take take) {
   for (std::uint64_t at = 0; at < size;) {
-    MK_ASSIGN(const std::string piece, file.read(at, std::min<std::uint64_t>(kReadPiece, size - at)));
-    if (piece.empty()) return Error(Reason::kInvalid, "it was cut short");
+    const std::uint64_t wanted = std::min<std::uint64_t>(kReadPiece, size - at);
+    MK_ASSIGN(const std::string piece, file.read(at, wanted));
+    if (piece.size() != wanted) return Error(Reason::kInvalid, "it was cut short");
     at += piece.size();
     MK_TRY(take(piece));
   }
@@ -94,20 +99,37 @@ class Writer {
   pki::Sha256 hash_;
 };
 
-Result<void> compress(store::File& from, store::File& to, SnapshotFacts& facts) {
+// It binds an encrypted piece to its place in the file.
+std::string piece_context(std::uint64_t offset) {
+  return "mk snapshot " + std::to_string(offset);
+}
+
+// Compresses the state, encrypts it, or does both in this order.
+Result<void> encode(store::File& from, store::File& to, const std::string& key, SnapshotFacts& facts) {
+  constexpr std::size_t kPlainPiece = kReadPiece - pki::kSealOverhead;
   MK_ASSIGN(const std::uint64_t size, from.size());
   net::GzipWriter gzip;
   Writer writer(to);
-  std::string packed;
+  std::string pending;
+  const auto write_pieces = [&](std::size_t size_min) -> Result<void> {
+    while (pending.size() >= size_min) {
+      const std::string_view piece = std::string_view(pending).substr(0, kPlainPiece);
+      MK_TRY(key.empty() ? writer.write(piece)
+                         : writer.write(pki::seal(key, piece, piece_context(writer.size()))));
+      pending.erase(0, piece.size());
+    }
+    return ok();
+  };
   const auto take = [&](std::string_view piece) {
-    packed.clear();
-    gzip.write(piece, packed);
-    return writer.write(packed);
+    if (facts.compressed)
+      gzip.write(piece, pending);
+    else
+      pending += piece;
+    return write_pieces(kPlainPiece);
   };
   MK_TRY(for_each_piece(from, size, take));
-  packed.clear();
-  gzip.finish(packed);
-  MK_TRY(writer.write(packed));
+  if (facts.compressed) gzip.finish(pending);
+  MK_TRY(write_pieces(1));
   facts.size = writer.size();
   facts.sha256 = writer.sha256();
   return ok();
@@ -129,54 +151,59 @@ std::string parent_of(const std::string& path) {
   return path.substr(0, path.rfind('/'));
 }
 
-Result<void> finish(store::Disk& disk, const std::string& copy, const std::string& packed,
-                    const std::string& path, SnapshotFacts facts, const SealSnapshot& seal) {
+Result<void> finish(store::Disk& disk, const std::string& copy, const std::string& partial,
+                    const std::string& path, SnapshotFacts facts, const SnapshotProtection& protection) {
+  facts.encrypted = !protection.key.empty();
+  const bool is_encoded = facts.compressed || facts.encrypted;
   MK_ASSIGN(auto file, disk.open(copy, store::Disk::Open::kExisting));
-  if (facts.compressed) {
-    MK_ASSIGN(auto smaller, disk.open(packed, store::Disk::Open::kCreate));
-    MK_TRY(compress(*file, *smaller, facts));
-    file = std::move(smaller);
+  if (is_encoded) {
+    MK_ASSIGN(auto encoded, disk.open(partial, store::Disk::Open::kCreate));
+    MK_TRY(encode(*file, *encoded, protection.key, facts));
+    file = std::move(encoded);
   } else {
     MK_TRY(measure(*file, facts));
   }
-  if (seal) facts.secrets = seal(facts);
+  if (protection.seal) facts.secrets = protection.seal(facts);
   MK_TRY(file->write(facts.size, encode_facts(facts)));
   MK_TRY(file->sync());
-  MK_TRY(disk.rename(facts.compressed ? packed : copy, path));
+  MK_TRY(disk.rename(is_encoded ? partial : copy, path));
   return disk.sync_dir(parent_of(path));
 }
 
-Result<SnapshotFacts> extract(store::Disk& disk, const std::string& path, const std::string& into) {
+Result<void> extract(store::Disk& disk, const std::string& path, const OpenedSnapshot& opened,
+                     const std::string& into) {
+  const SnapshotFacts& facts = opened.facts;
+  const Error damaged(Reason::kInvalid, "it is damaged: its checksum does not match; use another snapshot");
   MK_ASSIGN(const auto from, disk.open(path, store::Disk::Open::kExisting));
-  MK_ASSIGN(SnapshotFacts facts, read_facts(*from));
   MK_ASSIGN(const auto to, disk.open(into, store::Disk::Open::kCreate));
   MK_TRY(to->truncate(0));
   pki::Sha256 hash;
   net::GzipReader gzip;
   Writer writer(*to);
-  std::string plain;
-  const auto take = [&](std::string_view piece) -> Result<void> {
-    hash.update(piece);
-    if (!facts.compressed) return writer.write(piece);
-    plain.clear();
-    MK_TRY(gzip.read(piece, plain));
+  std::uint64_t offset = 0;
+  const auto take = [&](const std::string& stored) -> Result<void> {
+    hash.update(stored);
+    const auto piece = facts.encrypted ? pki::unseal(opened.key, stored, piece_context(offset)) : stored;
+    offset += stored.size();
+    if (!piece.ok()) return damaged;
+    if (!facts.compressed) return writer.write(*piece);
+    std::string plain;
+    MK_TRY(gzip.read(*piece, plain));
     return writer.write(plain);
   };
   MK_TRY(for_each_piece(*from, facts.size, take));
-  if (hash.hex() != facts.sha256 || (facts.compressed && !gzip.finished()))
-    return Error(Reason::kInvalid, "it is damaged: its checksum does not match; use another snapshot");
-  MK_TRY(to->sync());
-  return facts;
+  if (hash.hex() != facts.sha256 || (facts.compressed && !gzip.finished())) return damaged;
+  return to->sync();
 }
 
 }  // namespace
 
-Result<void> write_snapshot(store::Disk& disk, const std::string& copy, const std::string& path,
-                            SnapshotFacts facts, const SealSnapshot& seal) {
-  const std::string packed = copy + ".gz";
-  auto finished = finish(disk, copy, packed, path, std::move(facts), seal);
+Result<void> write_snapshot(store::Disk& disk, const std::string& copy, const std::string& partial,
+                            const std::string& path, SnapshotFacts facts,
+                            const SnapshotProtection& protection) {
+  auto finished = finish(disk, copy, partial, path, std::move(facts), protection);
   (void)disk.remove(copy);
-  (void)disk.remove(packed);
+  (void)disk.remove(partial);
   return finished;
 }
 
@@ -204,11 +231,12 @@ Result<SnapshotFacts> read_snapshot_facts(store::Disk& disk, const std::string& 
   return facts;
 }
 
-Result<SnapshotFacts> extract_state(store::Disk& disk, const std::string& path, const std::string& into) {
-  auto facts = extract(disk, path, into);
-  if (facts.ok()) return facts;
+Result<void> extract_state(store::Disk& disk, const std::string& path, const OpenedSnapshot& opened,
+                           const std::string& into) {
+  auto extracted = extract(disk, path, opened, into);
+  if (extracted.ok()) return extracted;
   (void)disk.remove(into);
-  return std::move(facts).error().wrap(path);
+  return std::move(extracted).error().wrap(path);
 }
 
 }  // namespace mk::snapshots

@@ -5,6 +5,7 @@
 #include "mk/base/temp_dir.h"
 #include "mk/instance/cluster_secrets.h"
 #include "mk/pki/certificate.h"
+#include "mk/pki/seal.h"
 #include "mk/rt/random.h"
 #include "mk/snapshots/places.h"
 #include "mk/snapshots/snapshot_file.h"
@@ -23,6 +24,12 @@ std::string some_state() {
   return out;
 }
 
+Result<void> extract_file(store::Disk& disk, const std::string& path, const std::string& into,
+                          const std::string& key = "") {
+  MK_ASSIGN(const SnapshotFacts facts, snapshots::read_snapshot_facts(disk, path));
+  return snapshots::extract_state(disk, path, {.facts = facts, .key = key}, into);
+}
+
 struct Folder {
   std::string path(const std::string& name) const { return dir.path() + "/" + name; }
   void save(const std::string& name, const std::string& state, bool compressed, std::string created = "2026",
@@ -35,9 +42,9 @@ struct Folder {
     facts.created = std::move(created);
     facts.revision = 42;
     facts.compressed = compressed;
-    REQUIRE(snapshots::write_snapshot(*disk, path("copy"), path(name), facts).ok());
+    REQUIRE(snapshots::write_snapshot(*disk, path("copy"), path("partial"), path(name), facts, {key}).ok());
     CHECK(!file_exists(path("copy")));
-    CHECK(!file_exists(path("copy.gz")));
+    CHECK(!file_exists(path("partial")));
   }
 
   // Of a server of the cluster "c".
@@ -51,6 +58,7 @@ struct Folder {
   }
 
   TempDir dir, data;
+  std::string key;
   std::unique_ptr<store::Disk> disk = store::make_real_disk();
 };
 
@@ -58,6 +66,7 @@ struct Folder {
 
 TEST_CASE("a snapshot gives back the state, compressed or not, and says what it is") {
   Folder folder;
+  folder.key.assign(GENERATE(0, 32), 'k');
   const std::string state = some_state();
   for (const bool compressed : {false, true}) {
     folder.save("s", state, compressed);
@@ -65,7 +74,7 @@ TEST_CASE("a snapshot gives back the state, compressed or not, and says what it 
     REQUIRE(facts.ok());
     CHECK(facts->cluster == "c");
     CHECK(facts->revision == 42);
-    REQUIRE(snapshots::extract_state(*folder.disk, folder.path("s"), folder.path("out")).ok());
+    REQUIRE(extract_file(*folder.disk, folder.path("s"), folder.path("out"), folder.key).ok());
     CHECK(read_file(folder.path("out")).value() == state);
     CHECK((read_file(folder.path("s"))->size() < state.size()) == compressed);
   }
@@ -73,12 +82,13 @@ TEST_CASE("a snapshot gives back the state, compressed or not, and says what it 
 
 TEST_CASE("a snapshot that is damaged anywhere, or cut short, is refused and leaves nothing") {
   Folder folder;
+  folder.key.assign(GENERATE(0, 32), 'k');
   for (const bool compressed : {false, true}) {
     folder.save("s", some_state(), compressed);
     const std::string whole = read_file(folder.path("s")).value();
     const auto refused = [&](const std::string& content) {
       REQUIRE(write_file(folder.path("bad"), content).ok());
-      const auto result = snapshots::extract_state(*folder.disk, folder.path("bad"), folder.path("out"));
+      const auto result = extract_file(*folder.disk, folder.path("bad"), folder.path("out"), folder.key);
       return !result.ok() && result.error().is(Reason::kInvalid) && !file_exists(folder.path("out"));
     };
     for (std::size_t at = 0; at < whole.size(); at += whole.size() / 40) {
@@ -96,13 +106,13 @@ TEST_CASE("a snapshot of a newer format is refused with the version that reads i
   folder.save("s", "state", false);
   std::string file = read_file(folder.path("s")).value();
   const std::string format = "\"format\":1";
-  file.replace(file.find(format), format.size(), "\"format\":2");
+  file.replace(file.find(format), format.size(), "\"format\":3");
   const std::size_t facts = 5, footer = file.size() - 48;
   file.replace(footer, 32, pki::sha256(std::string_view(file).substr(facts, footer - facts)));
   REQUIRE(write_file(folder.path("s"), file).ok());
   const auto refused = snapshots::read_snapshot_facts(*folder.disk, folder.path("s"));
   REQUIRE(!refused.ok());
-  CHECK(refused.error().message().find("format 2, written by mk v9") != std::string::npos);
+  CHECK(refused.error().message().find("format 3, written by mk v9") != std::string::npos);
 }
 
 TEST_CASE("a power cut at any moment leaves a snapshot whole under its name, or not there") {
@@ -121,12 +131,12 @@ TEST_CASE("a power cut at any moment leaves a snapshot whole under its name, or 
     disk->set_faults(faults);
     SnapshotFacts facts;
     facts.compressed = calls % 2 == 0;
-    const bool done = snapshots::write_snapshot(*disk, "/s/copy", "/s/final", facts).ok();
+    const bool done = snapshots::write_snapshot(*disk, "/s/copy", "/s/partial", "/s/final", facts).ok();
     disk->cut_power();
     disk->set_faults({});
     const bool there = disk->exists("/s/final").value();
     CHECK((there || !done));
-    if (there) CHECK(snapshots::extract_state(*disk, "/s/final", "/s/out").ok());
+    if (there) CHECK(extract_file(*disk, "/s/final", "/s/out").ok());
     ++(there ? whole : absent);
   }
   CHECK(whole >= 5);
@@ -141,7 +151,7 @@ TEST_CASE("a full disk keeps no half snapshot") {
   store::SimDisk::Faults faults;
   faults.capacity = 20100;
   disk->set_faults(faults);
-  const auto written = snapshots::write_snapshot(*disk, "/s/copy", "/s/final", SnapshotFacts());
+  const auto written = snapshots::write_snapshot(*disk, "/s/copy", "/s/partial", "/s/final", SnapshotFacts());
   REQUIRE(!written.ok());
   CHECK(written.error().is(Reason::kServiceUnavailable));
   CHECK(disk->list("/s")->empty());
@@ -244,16 +254,17 @@ TEST_CASE("what a snapshot is asked for reaches the server") {
 TEST_CASE("the token authenticates a snapshot's state and facts") {
   Folder folder;
   const auto write = [&](const std::string& state, const SnapshotFacts& facts,
-                         const snapshots::SealSnapshot& seal) {
+                         const snapshots::SnapshotProtection& protection) {
     REQUIRE(write_file(folder.path("copy"), state).ok());
-    REQUIRE(snapshots::write_snapshot(*folder.disk, folder.path("copy"), folder.path("s"), facts, seal).ok());
+    REQUIRE(snapshots::write_snapshot(*folder.disk, folder.path("copy"), folder.path("partial"),
+                                      folder.path("s"), facts, protection)
+                .ok());
     return snapshots::read_snapshot_facts(*folder.disk, folder.path("s")).value();
   };
   SnapshotFacts facts;
   facts.compressed = GENERATE(false, true);
-  facts = write("state", facts, [](const SnapshotFacts& measured) {
-    return snapshots::seal_snapshot(measured, R"({"files":{}})", "token");
-  });
+  facts = write("state", facts,
+                snapshots::protect_snapshot(snapshots::StateForm::kReadable, R"({"files":{}})", "token"));
   CHECK(snapshots::open_snapshot(facts, "token").value().authenticated);
   // Both files have valid checksums and the original's sealed secrets.
   CHECK(snapshots::open_snapshot(write("other", facts, {}), "token").error().is(Reason::kInvalid));
@@ -261,4 +272,27 @@ TEST_CASE("the token authenticates a snapshot's state and facts") {
   CHECK(snapshots::open_snapshot(write("state", facts, {}), "token").error().is(Reason::kInvalid));
   facts.secrets = instance::seal_secrets(R"({"files":{}})", "token");  // as earlier releases seal them
   CHECK_FALSE(snapshots::open_snapshot(write("state", facts, {}), "token").value().authenticated);
+}
+
+TEST_CASE("an encrypted snapshot shows nothing of its state, and its token alone gives the state back") {
+  constexpr std::size_t kPiece = (256 << 10) - pki::kSealOverhead;
+  Folder folder;
+  const std::string file = folder.path("s");
+  const std::string state = some_state().substr(0, GENERATE_COPY(kPiece - 1, kPiece, kPiece + 1, 3 * kPiece));
+  REQUIRE(write_file(folder.path("copy"), state).ok());
+  const auto protection =
+      snapshots::protect_snapshot(snapshots::StateForm::kEncrypted, R"({"files":{}})", "token");
+  REQUIRE(snapshots::write_snapshot(*folder.disk, folder.path("copy"), folder.path("partial"), file, {},
+                                    protection)
+              .ok());
+  CHECK(read_file(file)->find("row 7919") == std::string::npos);
+  CHECK(read_file(file)->find(protection.key) == std::string::npos);
+  SnapshotFacts facts = snapshots::read_snapshot_facts(*folder.disk, file).value();
+  const auto opened = snapshots::open_snapshot(facts, "token");
+  REQUIRE(snapshots::extract_state(*folder.disk, file, opened.value(), folder.path("out")).ok());
+  CHECK(read_file(folder.path("out")).value() == state);
+  if (state.size() != kPiece) return;  // The derivation of a key is slow.
+  CHECK(snapshots::open_snapshot(facts, "other").error().is(Reason::kForbidden));
+  facts.encrypted = false;
+  CHECK(snapshots::open_snapshot(facts, "token").error().is(Reason::kInvalid));
 }

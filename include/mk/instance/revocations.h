@@ -22,6 +22,9 @@ struct Revocations {
   std::int64_t tokens_revision = 0;  // of the last change of the join tokens
 };
 
+api::Json to_json(const Revocations& revocations);
+Revocations parse_revocations(const api::Json& json);
+
 // kNotFound: this server has never run, or only with an earlier release.
 Result<Revocations> read_revocations(const DataDirectory& paths);
 Result<void> write_revocations(const DataDirectory& paths, const Revocations& revocations);

@@ -9,6 +9,7 @@
 namespace mk::pki {
 
 inline constexpr std::size_t kSealKeySize = 32;
+inline constexpr std::size_t kSealOverhead = 28;  // the bytes that seal() adds
 
 // `context` is not kept, but must be the same to open it: it binds the secret to its place. A key may seal
 // 2^32 times: nonces are random.

@@ -42,14 +42,15 @@ class SnapshotKeeper {
 
   // Waits while another is saved. The snapshot is not uploaded. A copy
   // that fails verification is not kept, and no older snapshot is pruned.
-  rt::Task<Result<Snapshot>> save(std::string kind, instance::Options options);
+  rt::Task<Result<Snapshot>> save(std::string kind, instance::Options options, StateForm form);
 
  private:
   rt::Task<> withdraw_report();
   struct Job {
     Places places;
     SnapshotFacts facts;
-    std::string kind, password, secrets;
+    std::string kind;
+    SnapshotProtection protection;
     std::size_t keep = 0;  // of this kind; 0: all
   };
   rt::Task<> follow_schedule(api::CronSchedule schedule);
@@ -57,8 +58,7 @@ class SnapshotKeeper {
   rt::Task<> save_scheduled();
   rt::Task<Result<store::SnapshotFile>> copy_state(std::string path);
   rt::Task<Result<void>> verify(Places places, std::string copy);
-  static Result<std::shared_ptr<DiskGrant>> make_room(const Places& places, const std::string& store,
-                                                      bool compress);
+  static Result<std::shared_ptr<DiskGrant>> make_room(const Places& places, const std::string& store);
   static Result<Snapshot> finish(Job job, const std::string& copy, std::int64_t now);
 
   instance::Process& process_;

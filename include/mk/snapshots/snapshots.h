@@ -7,6 +7,7 @@
 #include "mk/api/json.h"
 #include "mk/base/result.h"
 #include "mk/instance/options.h"
+#include "mk/instance/revocations.h"
 
 // Snapshots of the cluster's state where these settings put them: a folder of this machine and, with --s3, a
 // bucket. Blocking; none of this needs a running server. Names are KIND-NODE-TIME, time in seconds.
@@ -39,10 +40,16 @@ void add_s3_authorities(const api::Json& config_map, instance::S3Settings& setti
 // What a running server is asked, POST /mk/v1/snapshots, to save one now; its answer is a Snapshot's fields.
 std::string save_request(const instance::Options& options, const std::string& kind);
 
+// What a server of the cluster knew at a time that may be later than a snapshot's.
+struct LaterCredentials {
+  std::string secrets;  // from share_secrets()
+  instance::Revocations revocations;
+};
+
 // The server's directory becomes that of a cluster of its own: with what it has, or with the snapshot
 // options.cluster_reset_restore_path. While mk does not run here. The exit code; what to do next has been
 // said.
-int reset_cluster(instance::Options options);
+int reset_cluster(instance::Options options, const std::vector<LaterCredentials>& later = {});
 
 std::string node_name_of(const instance::Options& options);
 

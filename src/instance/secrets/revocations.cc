@@ -5,9 +5,7 @@
 
 namespace mk::instance {
 
-Result<Revocations> read_revocations(const DataDirectory& paths) {
-  MK_ASSIGN(const std::string text, read_file(paths.revocations()));
-  MK_ASSIGN(const api::Json json, api::parse_json(text, own_data(8)));
+Revocations parse_revocations(const api::Json& json) {
   Revocations out;
   for (const auto& [name, node] : api::object(json, "nodes"))
     out.nodes[std::string(name)] = {api::object(node, "removed"), api::object(node, "successor")};
@@ -17,15 +15,24 @@ Result<Revocations> read_revocations(const DataDirectory& paths) {
   return out;
 }
 
-Result<void> write_revocations(const DataDirectory& paths, const Revocations& revocations) {
+api::Json to_json(const Revocations& revocations) {
   api::JsonObject nodes;
   for (const auto& [name, node] : revocations.nodes)
     nodes[name] = api::JsonObject{{"removed", node.removed}, {"successor", node.successor}};
-  const api::JsonObject out{{"nodes", std::move(nodes)},
-                            {"bootstrapTokens", api::texts(revocations.bootstrap_tokens)},
-                            {"deletedBootstrapTokens", api::texts(revocations.deleted_bootstrap_tokens)},
-                            {"tokensRevision", revocations.tokens_revision}};
-  return keep_file(paths.revocations(), api::to_json(out) + "\n", 0600);
+  return api::JsonObject{{"nodes", std::move(nodes)},
+                         {"bootstrapTokens", api::texts(revocations.bootstrap_tokens)},
+                         {"deletedBootstrapTokens", api::texts(revocations.deleted_bootstrap_tokens)},
+                         {"tokensRevision", revocations.tokens_revision}};
+}
+
+Result<Revocations> read_revocations(const DataDirectory& paths) {
+  MK_ASSIGN(const std::string text, read_file(paths.revocations()));
+  MK_ASSIGN(const api::Json json, api::parse_json(text, own_data(8)));
+  return parse_revocations(json);
+}
+
+Result<void> write_revocations(const DataDirectory& paths, const Revocations& revocations) {
+  return keep_file(paths.revocations(), api::to_json(to_json(revocations)) + "\n", 0600);
 }
 
 }  // namespace mk::instance

@@ -57,7 +57,7 @@ class Revocation(unittest.TestCase):
             self.assertEqual(read(), 401)
         with contextlib.suppress(http.client.IncompleteRead):
             watch.read()  # times out if the watch goes on
-        self.assertIn("mk token rotate", retired.stdout)
+        self.assertIn("retire-service-account-keys", retired.stdout)
 
     def test_the_service_account_key_is_rotated_and_the_earlier_one_retired(self):
         first = self.server(Cluster(fixture.lab, "keys1", agent=False))

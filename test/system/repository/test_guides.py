@@ -557,7 +557,7 @@ class Guides(GuideCase):
         self.assertIn("apiserver_request_total{", follow(cluster, scrape))
 
     def test_security(self):
-        label, refused, expiring, rotate, remove, encrypt, status, certificates, bind = page_blocks("security.md")
+        label, refused, expiring, rotate, remove, _, _, _, encrypt, status, certificates, bind = page_blocks("security.md")
         cluster = self.with_busybox(self.server())
         follow(cluster, label)
         self.assertIn("violates PodSecurity", shell(cluster, refused, check=False).stderr)

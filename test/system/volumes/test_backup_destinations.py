@@ -79,9 +79,8 @@ class Disks(BackupCase):
         laptop = f"env -u MK_DATA_DIR -u MK_CONFIG mk backup {{}} --kubeconfig {cluster.kubeconfig}"
         listed = json.loads(shell(cluster, laptop.format("list -o json")).stdout)["items"]
         self.assertEqual([(each["number"], each["destination"]) for each in listed], [(1, str(first)), (3, str(second))])
-        self.assertEqual(shell(cluster, laptop.format("password")).stdout,
-                         pathlib.Path(cluster.data, "server/backup/password").read_text())
-        for verb in ("list", "password", "cancel", "accept-loss"):
+        self.assertIn("on a server", self.refusal(cluster, laptop.format("password")))
+        for verb in ("list", "password", "change-password", "cancel", "accept-loss"):
             answer = cluster.api.request("POST", "/mk/v1/backup/" + verb, {}, headers={"Impersonate-User": "tenant"})
             self.assertEqual(answer.status, 403)
 
