@@ -1,4 +1,4 @@
-mk_room(cmd FLOOR 12 SMALL USES base rt api pki net netlink host client instance snapshots restic backup migration node podnetwork runtime volumes kubelet
+mk_room(cmd FLOOR 12 SMALL USES base rt api pki net netlink host client apiserver instance snapshots restic backup migration node podnetwork runtime volumes kubelet
   kubectl console dns gateway doctor alerts compat preflight rootless membership
   LINK mk_archive mk_re2)
 

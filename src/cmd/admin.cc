@@ -147,9 +147,17 @@ Result<api::Json> ask_with(pki::Kubeconfig config, Question question) {
 
 Result<api::Json> ask_server(const KubeconfigChoice& kubeconfig, Question question) {
   MK_ASSIGN(pki::Kubeconfig config, read_kubeconfig(kubeconfig));
+  if (question.server.empty()) question.server = kubeconfig.server;
   const std::string server = question.server.empty() ? config.server : question.server;
   auto out = ask_with(std::move(config), std::move(question));
   if (!out.ok()) return with_place(out.error(), "asked " + server + " by " + kubeconfig.describe());
+  return out;
+}
+
+Result<std::vector<api::Object>> list_objects(const KubeconfigChoice& kubeconfig, std::string path) {
+  MK_ASSIGN(const api::Json listed, ask_server(kubeconfig, Question{"GET", std::move(path)}));
+  std::vector<api::Object> out;
+  for (const api::Json& each : api::list(listed, "items")) out.emplace_back(each);
   return out;
 }
 

@@ -1,9 +1,11 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "kubeconfig_choice.h"
 #include "mk/api/json.h"
+#include "mk/api/object.h"
 #include "mk/net/client.h"
 #include "mk/pki/kubeconfig.h"
 #include "node_flags.h"
@@ -45,6 +47,8 @@ Result<pki::Kubeconfig> read_kubeconfig(const KubeconfigChoice& kubeconfig);
 Result<api::Json> ask_server(const KubeconfigChoice& kubeconfig, Question question);
 // The same without that explanation.
 Result<api::Json> ask_with(pki::Kubeconfig config, Question question);
+// The items of the list at that path.
+Result<std::vector<api::Object>> list_objects(const KubeconfigChoice& kubeconfig, std::string path);
 
 // Prints "mk VERB: why" and returns 1.
 int fail(const char* verb, const Error& error);

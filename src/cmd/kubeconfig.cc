@@ -4,14 +4,17 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <set>
 
 #include "admin.h"
+#include "credential_limits.h"
 #include "json_output.h"
 #include "mk/api/duration.h"
 #include "mk/api/validation.h"
 #include "mk/base/c_string.h"
 #include "mk/base/ids.h"
 #include "mk/base/ip.h"
+#include "mk/base/real_path.h"
 #include "mk/base/strings.h"
 #include "mk/base/sys_error.h"
 #include "mk/base/terminal_text.h"
@@ -19,7 +22,7 @@
 #include "mk/rt/clock.h"
 #include "usage.h"
 
-// `mk kubeconfig`: credentials for other machines. Each is a service account of kube-system with one binding.
+// `mk kubeconfig`: the credentials of people. Each is a service account of kube-system with one role.
 // Its token is bound to a Secret, whose deletion the servers repeat after a restore.
 namespace mk::cmd {
 namespace {
@@ -30,8 +33,11 @@ constexpr const char* kSystemObjects = "/api/v1/namespaces/kube-system/";
 constexpr const char* kRbac = "/apis/rbac.authorization.k8s.io/v1/";
 
 struct CredentialFlags {
-  std::string name, role, ns, ttl = "365d", address;
+  std::string name, ttl = "365d", address;
+  RoleGrant grant;
 };
+
+enum class CredentialForm { kKubeconfig, kToken };
 
 Result<api::Json> post_object(const KubeconfigChoice& kubeconfig, std::string path,
                               const api::JsonObject& object) {
@@ -107,7 +113,7 @@ Result<pki::Kubeconfig> describe_cluster(const KubeconfigChoice& kubeconfig, con
   pki::Kubeconfig out;
   out.name = api::str(*site, "name");
   out.ca_pem = own.ca_pem;
-  out.ns = wanted.ns;
+  if (!wanted.grant.namespaces.empty()) out.ns = wanted.grant.namespaces.front();
   out.server = is_loopback_url(own.server) ? std::string(api::str(*site, "url")) : own.server;
   if (wanted.address.starts_with("https://")) {
     out.server = wanted.address;
@@ -138,12 +144,14 @@ Result<api::Json> issue_token(const KubeconfigChoice& kubeconfig, const Credenti
   MK_TRY(delete_bindings(kubeconfig, wanted.name, true));
   MK_TRY(delete_if_present(kubeconfig, kSystemObjects + ("serviceaccounts/" + object)));
   const api::JsonObject account{{"kind", "ServiceAccount"}, {"namespace", "kube-system"}, {"name", object}};
-  MK_TRY(post_object(kubeconfig, bindings_path(wanted.ns),
-                     {{"metadata", metadata},
-                      {"roleRef", api::JsonObject{{"apiGroup", "rbac.authorization.k8s.io"},
-                                                  {"kind", "ClusterRole"},
-                                                  {"name", wanted.role}}},
-                      {"subjects", api::JsonArray(1, account)}}));
+  const auto& namespaces = wanted.grant.namespaces;
+  for (const std::string& ns : namespaces.empty() ? std::vector<std::string>{""} : namespaces)
+    MK_TRY(post_object(kubeconfig, bindings_path(ns),
+                       {{"metadata", metadata},
+                        {"roleRef", api::JsonObject{{"apiGroup", "rbac.authorization.k8s.io"},
+                                                    {"kind", "ClusterRole"},
+                                                    {"name", wanted.grant.role}}},
+                        {"subjects", api::JsonArray(1, account)}}));
   metadata["ownerReferences"] = api::JsonArray(1, bound);
   MK_TRY(post_object(kubeconfig, std::string(kSystemObjects) + "serviceaccounts", {{"metadata", metadata}}));
   MK_ASSIGN(
@@ -167,19 +175,41 @@ Result<void> print_private(const std::string& text) {
   return ok();
 }
 
-Result<void> create_credential(const KubeconfigChoice& kubeconfig, const CredentialFlags& wanted,
-                               std::int64_t seconds) {
-  MK_ASSIGN(pki::Kubeconfig out, describe_cluster(kubeconfig, wanted));
-  const auto role =
-      ask_server(kubeconfig, Question{"GET", kRbac + ("clusterroles/" + url_encode(wanted.role))});
-  if (!role.ok() && role.error().is(Reason::kNotFound))
-    return Error(Reason::kNotFound, "there is no ClusterRole " + wanted.role +
+// A step names the cluster, because kubectl may choose another one than this command has.
+std::string describe_escapes(const KubeconfigChoice& kubeconfig, const std::vector<Escape>& escapes) {
+  const AdviceReader reader{kubeconfig.file.empty() ? "" : real_path(kubeconfig.file), kubeconfig.context};
+  std::string out;
+  for (const Escape& each : escapes) {
+    out += fmt::format("\n  {}.\n  {}{}", each.how, each.remedy, each.step ? ":" : ".");
+    if (each.step) out += "\n    " + render(Advice::next_step(*each.step), reader).command;
+  }
+  return terminal_text(out);
+}
+
+Result<void> check_grant(const KubeconfigChoice& kubeconfig, const RoleGrant& grant) {
+  if (grant.is_unlimited()) return ok();
+  MK_ASSIGN(const AccessPolicy policy, read_access_policy(kubeconfig));
+  if (std::ranges::count(policy.cluster_roles, grant.role, &api::Object::name) == 0)
+    return Error(Reason::kNotFound, "there is no ClusterRole " + grant.role +
                                         "; the usual ones are cluster-admin, admin, edit and view");
+  MK_ASSIGN(const auto escapes, find_escapes(kubeconfig, policy, grant));
+  if (escapes.empty()) return ok();
+  return Error(Reason::kForbidden, fmt::format("the role {} would not limit this credential:{}", grant.role,
+                                               describe_escapes(kubeconfig, escapes)));
+}
+
+Result<void> create_credential(const KubeconfigChoice& kubeconfig, const CredentialFlags& wanted,
+                               std::int64_t seconds, CredentialForm form) {
+  MK_ASSIGN(pki::Kubeconfig out, describe_cluster(kubeconfig, wanted));
+  MK_TRY(check_grant(kubeconfig, wanted.grant));
+  const std::string namespaces = join(wanted.grant.namespaces, ",");
   const auto secret = post_object(
       kubeconfig, std::string(kSystemObjects) + "secrets",
       {{"metadata", api::JsonObject{{"name", kCredentialPrefix + wanted.name},
                                     {"labels", api::JsonObject{{kCredentialLabel, wanted.name}}}}},
-       {"stringData", api::JsonObject{{"role", wanted.role}, {"namespace", wanted.ns}}}});
+       {"stringData", api::JsonObject{{"role", wanted.grant.role},
+                                      {"namespace", namespaces},
+                                      {"trusted", join(wanted.grant.trusted, ",")}}}});
   if (!secret.ok() && secret.error().is(Reason::kAlreadyExists))
     return Error(
         Reason::kAlreadyExists,
@@ -188,18 +218,37 @@ Result<void> create_credential(const KubeconfigChoice& kubeconfig, const Credent
   MK_TRY(secret);
   const auto token = issue_token(kubeconfig, wanted, *secret, seconds);
   if (token.ok()) out.token = api::str(*token, "token");
-  if (auto printed = token.ok() ? print_private(pki::write_kubeconfig(out)) : token.error(); !printed.ok()) {
+  const std::string text = form == CredentialForm::kToken ? out.token + "\n" : pki::write_kubeconfig(out);
+  if (auto printed = token.ok() ? print_private(text) : token.error(); !printed.ok()) {
     (void)revoke_credential(kubeconfig,
                             wanted.name);  // The user has no token, and the first error says more.
     return printed;
   }
   fmt::print(stderr,
              "The credential {0} has the role {1}{2} at {3} until {4}. `mk kubeconfig revoke {0}` ends it.\n",
-             wanted.name, wanted.role, wanted.ns.empty() ? "" : " in namespace " + wanted.ns, out.server,
-             terminal_text(api::str(*token, "expirationTimestamp")));
+             wanted.name, wanted.grant.role, namespaces.empty() ? "" : " in namespace " + namespaces,
+             out.server, terminal_text(api::str(*token, "expirationTimestamp")));
   if (is_loopback_url(out.server))
     fmt::print(stderr, "warning: other machines cannot reach that address; --address names another\n");
   return ok();
+}
+
+std::vector<std::string> stored_words(std::string_view text) {
+  std::vector<std::string> out;
+  for (const std::string_view word : split(text, ','))
+    if (!word.empty()) out.emplace_back(word);
+  return out;
+}
+
+// The cluster may have changed since the credential was issued.
+void warn_if_unlimited(const KubeconfigChoice& kubeconfig, const AccessPolicy& policy,
+                       const std::string& name, const RoleGrant& grant) {
+  const auto escapes = find_escapes(kubeconfig, policy, grant);
+  if (escapes.ok() && !escapes->empty())
+    fmt::print(stderr, "warning: the credential {} reaches more than it was given:{}\n", name,
+               describe_escapes(kubeconfig, *escapes));
+  else if (!escapes.ok() && !escapes.error().is(Reason::kNotFound))
+    fmt::print(stderr, "warning: cannot check the limits of {}: {}\n", name, escapes.error().message());
 }
 
 Result<void> list_credentials(const KubeconfigChoice& kubeconfig, bool is_json) {
@@ -210,12 +259,15 @@ Result<void> list_credentials(const KubeconfigChoice& kubeconfig, bool is_json) 
   if (!is_json) fmt::print(kRow, "NAME", "ROLE", "NAMESPACE", "EXPIRES", "");
   const std::string now = rt::format_time(rt::make_real_clock()->now());
   api::JsonArray items;
+  std::vector<std::pair<std::string, RoleGrant>> valid;
   for (const api::Json& secret : api::list(found, "items")) {
     const auto value = [&secret](const std::string& key) {
       return terminal_text(base64_decode(api::str(secret, "data." + key)).value_or(""));
     };
     const std::string name(api::Object(secret).label(kCredentialLabel)), ns = value("namespace"),
                                                                          expires = value("expires");
+    if (expires >= now)
+      valid.push_back({name, {value("role"), stored_words(ns), stored_words(value("trusted"))}});
     items.push_back(
         api::JsonObject{{"name", name}, {"role", value("role")}, {"namespace", ns}, {"expires", expires}});
     if (!is_json)
@@ -223,6 +275,9 @@ Result<void> list_credentials(const KubeconfigChoice& kubeconfig, bool is_json) 
                  expires < now ? " (expired)" : "");
   }
   if (is_json) print_json_items(std::move(items));
+  std::fflush(stdout);
+  MK_ASSIGN(const AccessPolicy policy, read_access_policy(kubeconfig));
+  for (const auto& [name, grant] : valid) warn_if_unlimited(kubeconfig, policy, name, grant);
   return ok();
 }
 
@@ -241,12 +296,15 @@ int kubeconfigs(std::vector<std::string> arguments) {
   constexpr std::size_t kNameMax = 48;
   AdminFlags flags;
   CredentialFlags wanted;
+  RoleGrant& grant = wanted.grant;
   flags.flags()
       .text("name", wanted.name, "name of the credential (default: the user's, with a random suffix)")
-      .text("role", wanted.role,
+      .text("role", grant.role,
             "ClusterRole of the credential, such as edit or view (default: cluster-admin, or admin with "
             "--namespace)")
-      .text("namespace", wanted.ns, "give the role only in this namespace")
+      .list("namespace", grant.namespaces, "give the role only in these namespaces")
+      .list("trust-group", grant.trusted,
+            "API groups of add-ons whose objects act only within their namespace")
       .text("ttl", wanted.ttl, "time after which the credential expires, for example 8h or 30d")
       .text("address", wanted.address,
             "host or URL at which the other machine reaches the API (default: the virtual IP, or this "
@@ -254,13 +312,22 @@ int kubeconfigs(std::vector<std::string> arguments) {
   const Invocation call = read_invocation("kubeconfig", flags, std::move(arguments));
   if (call.exit_code) return *call.exit_code;
   // An unset variable of a script must not widen the credential.
-  if ((flags.flags().is_named("namespace") && wanted.ns.empty()) ||
-      (flags.flags().is_named("role") && wanted.role.empty()))
+  if ((flags.flags().is_named("namespace") && grant.namespaces.empty()) ||
+      (flags.flags().is_named("role") && grant.role.empty()))
     return refuse_usage("kubeconfig", "--role or --namespace is empty");
   if (wanted.address.find("://") != std::string::npos && !wanted.address.starts_with("https://"))
     return refuse_usage("kubeconfig", "--address must be a host, or a URL that begins with https://");
   // In a namespace, cluster-admin could remove the labels of Pod Security.
-  if (wanted.role.empty()) wanted.role = wanted.ns.empty() ? "cluster-admin" : "admin";
+  if (grant.role.empty()) grant.role = grant.namespaces.empty() ? "cluster-admin" : "admin";
+  std::set<std::string> named;
+  std::erase_if(grant.namespaces, [&named](const std::string& ns) { return !named.insert(ns).second; });
+  for (const std::string& ns : grant.namespaces)
+    if (!api::check_dns1123_label(ns).empty())
+      return refuse_usage("kubeconfig", fmt::format("\"{}\" is not the name of a namespace", ns));
+  for (const std::string& group : grant.trusted)
+    if (!can_be_trusted(group))
+      return refuse_usage("kubeconfig",
+                          fmt::format("the objects of the group {} act outside of their namespace", group));
   if (wanted.name.empty()) wanted.name = default_credential_name();
   if (wanted.name.size() > kNameMax || !api::check_dns1123_label(wanted.name).empty())
     return refuse_usage("kubeconfig", "--name must have at most 48 lower-case letters, digits and hyphens");
@@ -268,9 +335,11 @@ int kubeconfigs(std::vector<std::string> arguments) {
   if (seconds < kShortestSeconds)
     return refuse_usage("kubeconfig", "--ttl must be a duration of at least 10m, such as 8h or 30d");
   const KubeconfigChoice kubeconfig = flags.kubeconfig();
+  const CredentialForm form =
+      call.subcommand == "token" ? CredentialForm::kToken : CredentialForm::kKubeconfig;
   const auto done = call.subcommand == "list"     ? list_credentials(kubeconfig, call.is_json)
                     : call.subcommand == "revoke" ? revoke_credentials(kubeconfig, call.operands)
-                                                  : create_credential(kubeconfig, wanted, seconds);
+                                                  : create_credential(kubeconfig, wanted, seconds, form);
   return done.ok() ? 0 : fail("kubeconfig", done.error());
 }
 

@@ -8,6 +8,7 @@ namespace mk::cmd {
 struct KubeconfigChoice {
   std::string file;          // "": the files that the variable KUBECONFIG lists, merged as kubectl does
   std::string context = {};  // "": the current one
+  std::string server = {};   // the URL of another server of that cluster; "": the context's
 
   std::string describe() const {
     return (file.empty() ? "KUBECONFIG" : file) + (context.empty() ? "" : ", context " + context);

@@ -6,6 +6,7 @@
 #include <optional>
 #include <set>
 
+#include "mk/apiserver/pod_security.h"
 #include "mk/base/strings.h"
 
 namespace mk::apiserver::pod_security {
@@ -482,3 +483,9 @@ std::string reasons_of(const std::vector<Violation>& violations) {
 }
 
 }  // namespace mk::apiserver::pod_security
+
+std::string mk::apiserver::baseline_violations(const api::Object& pod) {
+  const api::corev1::Pod view(pod);
+  const pod_security::Standard baseline{pod_security::Level::kBaseline};
+  return pod_security::reasons_of(pod_security::violations(baseline, view.metadata(), view.spec()));
+}

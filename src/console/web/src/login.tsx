@@ -117,7 +117,7 @@ export function Login(): JSX.Element {
         <button>Sign in</button>
       </form>
       <p>
-        Create a ServiceAccount token with <code>mk kubectl create token NAME</code>. It stays in this tab.
+        On a server, <code>mk kubeconfig token --role view</code> prints a token. It stays in this tab.
       </p>
     </main>
   );
