@@ -214,12 +214,10 @@ Result<void> push_images(const KubeconfigChoice& kubeconfig, const std::string& 
 }
 
 Result<void> have_images_copied(const KubeconfigChoice& kubeconfig, const std::vector<std::string>& servers) {
-  const auto images = list_pushed_images(kubeconfig, 10);
-  if (!images.ok()) {  // Without a quorum, the removal reports its own error.
-    fmt::print(stderr, "warning: mk cannot check that another server has the pushed images: {}\n",
-               images.error().message());
-    return ok();
-  }
+  auto images = list_pushed_images(kubeconfig, 10);
+  if (!images.ok())
+    return std::move(images).error().wrap("cannot check that another server has the pushed images");
+  const auto clock = rt::make_real_clock();
   for (const runtime::PushedImage& image : *images) {
     Question question{"POST", std::string(runtime::kPushPath) + "/copies",
                       api::to_json(api::JsonObject{{"manifests", api::texts(image.manifests)}})};
@@ -227,15 +225,21 @@ Result<void> have_images_copied(const KubeconfigChoice& kubeconfig, const std::v
     const auto has_copied = [&](const std::string& server) {
       question.server = "https://" + server;
       Result<api::Json> answer = ask_server(kubeconfig, question);
-      while (answer.ok() && !api::flag(*answer, "done")) answer = ask_server(kubeconfig, question);
+      // The server waits a few seconds before it answers that the copy still runs.
+      for (const rt::MonoTime began = clock->mono(); answer.ok() && !api::flag(*answer, "done");) {
+        print_step(fmt::format("waiting for {} to copy the pushed image {} ({} s)", server, image.image,
+                               (clock->mono() - began) / std::chrono::seconds(1)));
+        answer = ask_server(kubeconfig, question);
+      }
       failure = answer.ok() ? std::string(api::str(*answer, "error")) : answer.error().message();
       return failure.empty();
     };
     if (!std::ranges::any_of(servers, has_copied))
-      return Error(Reason::kConflict,
-                   fmt::format("no other server has confirmed that it has the pushed image {} ({}); run this "
-                               "command on another server, or remove the image with `mk images remove`",
-                               image.image, failure));
+      return Error(
+          Reason::kConflict,
+          fmt::format("no other server has confirmed that it has the pushed image {0} ({1}); run this "
+                      "command on another server, push the image again, or run `mk images remove {0}`",
+                      image.image, failure));
   }
   return ok();
 }

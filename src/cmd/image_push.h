@@ -19,7 +19,7 @@ struct PushResult {
 Result<void> push_images(const KubeconfigChoice& kubeconfig, const std::string& path, const std::string& name,
                          const std::function<void(const Result<PushResult>&)>& done);
 
-// Waits until one of these servers ("10.0.0.2:6443") has each pushed image.
+// Waits until one of these servers ("10.0.0.2:6443") has each pushed image, and prints what it waits for.
 Result<void> have_images_copied(const KubeconfigChoice& kubeconfig, const std::vector<std::string>& servers);
 
 Result<std::vector<runtime::PushedImage>> list_pushed_images(const KubeconfigChoice& kubeconfig,

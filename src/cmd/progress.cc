@@ -30,6 +30,11 @@ void draw_progress_line(std::string line) {
 
 }  // namespace
 
+void print_step(const std::string& text) {
+  fmt::print("{}\n", terminal_text(text));
+  std::fflush(stdout);
+}
+
 Progress::Progress(std::string activity) : activity_(std::move(activity)) {
   const char* const terminal = std::getenv("TERM");
   if (::isatty(STDERR_FILENO) == 0 || (terminal != nullptr && std::string_view(terminal) == "dumb")) return;

@@ -30,6 +30,9 @@ class Progress {
   std::thread thread_;
 };
 
+// Prints a line at once, also into a pipe.
+void print_step(const std::string& text);
+
 template <class Work>
 auto with_progress(std::string activity, const Work& work) {
   const Progress progress(std::move(activity));

@@ -53,7 +53,8 @@ Findings examine_control_plane(const Cluster& cluster) {
   if (voters > 0 && 2 * reachable <= voters) {
     out.push_back({"cluster", "QuorumLost",
                    "only " + std::to_string(reachable) + " of " + std::to_string(voters) +
-                       " servers can be reached, and writes need more than half",
+                       " servers can be reached, and writes need more than half. Start mk on the others, "
+                       "also on one that you want to remove",
                    reset_advice()});
   } else if (voters > 0 && 2 * working <= voters) {
     out.push_back({"cluster", "QuorumUnhealthy",
@@ -61,7 +62,9 @@ Findings examine_control_plane(const Cluster& cluster) {
                        " servers can store writes, and writes need more than half",
                    inspect("mk members", "repair the servers that it marks")});
   } else if (voters == 2) {
-    out.push_back({"cluster", "TwoServers", kTwoServers, inspect("mk members")});
+    out.push_back(
+        {"cluster", "TwoServers", kTwoServers,
+         inspect("mk members", "shows the IDs; mk node remove ID takes a server out while both run")});
   }
   if (!cluster.failure.empty())
     out.push_back({"cluster", "APIUnavailable", "no objects were examined: " + excerpt(cluster.failure),

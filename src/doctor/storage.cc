@@ -84,13 +84,14 @@ void examine_local_volumes(const Cluster& cluster, Findings& out) {
     if (cluster.has("nodes") && (found == is_ready.end() || !found->second)) {
       out.push_back(
           {subject, "VolumeNodeUnavailable",
-           fmt::format("its only copy is on node {}, which is {}. A local volume does not move by itself, so "
-                       "its pods wait. "
-                       "If the machine is lost, {}",
-                       node, found == is_ready.end() ? "not in the cluster" : "not Ready",
-                       backup.empty()
-                           ? "delete the claim and its pods to start empty elsewhere"
-                           : fmt::format("delete its Node and run `mk backup restore --node {}`", node)),
+           fmt::format(
+               "its only copy is on node {}, which is {}. A local volume does not move by itself, so "
+               "its pods wait. "
+               "If the machine is lost, {}",
+               node, found == is_ready.end() ? "not in the cluster" : "not Ready",
+               backup.empty()
+                   ? "delete the claim and its pods to start empty elsewhere"
+                   : fmt::format("run `mk node remove {0} --lost` and `mk backup restore --node {0}`", node)),
            inspect(AdviceStep::start_mk()).on(std::string(node))});
     } else if (entry(volume, "metadata.annotations", kLocalPathData) == kDataMissing) {
       const auto local = api::str(volume, "spec.local.path");

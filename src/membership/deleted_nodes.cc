@@ -74,7 +74,7 @@ std::vector<Finding> DeletedNodes::findings() const {
     out.push_back(
         {"server " + claim.name, "RemovalHeld",
          "its Node was deleted together with that of another running server, so it stays a member",
-         Advice::decision({AdviceStep::on_cluster("mk members remove {}", {std::to_string(claim.server)})},
+         Advice::decision({AdviceStep::on_cluster("mk node remove {}", {claim.name})},
                           "if it is to leave; otherwise restart mk there, which creates the Node again")});
   }
   return out;
@@ -130,7 +130,7 @@ rt::Task<Result<DeletedNodes::Progress>> DeletedNodes::reconcile(std::string nam
         co_await admin_.update(api::resources::kSecrets, std::move(changed), "", client::WriteOptions()));
     if (claim.held && !was_held)
       kLog.warn("the Nodes of several running servers were deleted together, so this server stays a member",
-                "node", name, "to_remove_it", "mk members remove " + std::to_string(claim.server));
+                "node", name, "to_remove_it", "mk node remove " + name);
     co_return Progress::kDone;
   }
   if (const auto allowed = check_removal(claim.server, pending); !allowed.ok()) {

@@ -22,7 +22,7 @@ class DeletedNodes {
   DeletedNodes(instance::Process& process, client::Client& admin, ServerGroup& servers, std::string own_name,
                rt::Group& group);
 
-  // For `mk doctor`: the servers that wait for `mk members remove`.
+  // For `mk doctor`: the servers that wait for `mk node remove`.
   std::vector<Finding> findings() const;
 
  private:

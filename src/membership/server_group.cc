@@ -62,8 +62,8 @@ Result<void> check_quorum_without(const std::vector<apiserver::ServerInfo>& serv
     return Error(Reason::kForbidden,
                  "only a witness would be left, which runs no API: add another server first");
   return Error(Reason::kServiceUnavailable,
-               "the cluster would have no quorum without this server; start, repair or remove the "
-               "unreachable and unhealthy servers first");
+               "the cluster would have no quorum without this server; first start or repair the servers that "
+               "`mk members` marks, or take them out with `mk node remove`");
 }
 
 ServerGroup::ServerGroup(instance::Process& process, instance::ComponentThread& consensus,
@@ -334,10 +334,10 @@ rt::Task<Result<void>> ServerGroup::add(apiserver::ServerInfo server) {
   for (const auto& other : members) {
     if (other.peer_address != server.peer_address || find(server.id)) continue;
     if (other.voter || other.reachable)
-      co_return Error(Reason::kConflict, "another server has the address " + other.peer_address +
-                                             "; if this machine replaces it, run `kubectl delete node` for "
-                                             "its node, or `mk members remove " +
-                                             std::to_string(other.id) + "`");
+      co_return Error(Reason::kConflict,
+                      "another server has the address " + other.peer_address +
+                          "; if this machine rejoins in its place, run `mk members remove " +
+                          std::to_string(other.id) + "`");
     MK_CO_TRY(co_await store_->remove(other.id));
   }
   if (quorum::is_witness(server.id) && !find(server.id)) MK_CO_TRY(co_await admit_witness());

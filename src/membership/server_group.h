@@ -15,6 +15,7 @@
 #include "mk/instance/process.h"
 #include "mk/instance/server_files.h"
 #include "mk/membership/membership.h"
+#include "mk/membership/quorum_check.h"
 #include "mk/quorum/peer_links.h"
 #include "mk/quorum/replicated_store.h"
 #include "mk/rt/event.h"
@@ -22,10 +23,6 @@
 #include "peer_finder.h"
 
 namespace mk::membership {
-
-// Fails unless a majority of the voters other than `id` votes and stores entries, and one of those is no
-// witness.
-Result<void> check_quorum_without(const std::vector<apiserver::ServerInfo>& servers, std::uint64_t id);
 
 // This server among the others: its links, which open when there is somebody to speak to, and what its API
 // says of the servers and does with them. The links live on the thread of the consensus, which alone calls

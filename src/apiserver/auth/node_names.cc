@@ -221,8 +221,9 @@ rt::Task<Result<void>> NodeNames::remove(std::string name, std::vector<std::uint
   auto found = co_await admin_.get(api::resources::kNodes, node);
   if (!found.ok() && (!found.error().is(Reason::kNotFound) || !known)) co_return std::move(found).error();
   if (is_among(servers, owner_of(known)))
-    co_return Error(Reason::kConflict,
-                    "node " + name + " is a server's: stop that server and run `mk members remove` first");
+    co_return Error(Reason::kConflict, "node " + name +
+                                           " is a server's, which is still a member; run `mk node remove " +
+                                           name + "` with the servers' release");
   MK_CO_TRY(co_await shut_out(name, api::secret_value(known, "hash")));
   std::vector<std::pair<api::Gvr, api::Key>> gone{
       {api::resources::kSecrets, api::Key(kSystem, name + kNodePasswordSuffix)},

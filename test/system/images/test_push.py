@@ -192,9 +192,11 @@ class Push(unittest.TestCase):
         cluster.mk_kubectl("create", "clusterrole", "reader", "--verb=get", "--non-resource-url=*")
         cluster.mk_kubectl("create", "clusterrole", "pusher", "--verb=post,put", f"--non-resource-url={PUSH}/*")
         download = f"{PUSH}/v2/guarded/manifests/{made.digest}"
-        for role in ("admin", "reader", "pusher"):
+        for role, first in (("admin", "view"), ("reader", "reader"), ("pusher", "pusher")):
             path = pathlib.Path(cluster.host.folder, role)
-            path.write_text(shell(cluster, f"mk kubeconfig --name {role} --role {role}").stdout)
+            path.write_text(shell(cluster, f"mk kubeconfig --name {role} --role {first}").stdout)
+            cluster.mk_kubectl("create", "clusterrolebinding", role, "--clusterrole", role,
+                               "--serviceaccount", "kube-system:mk-kubeconfig-" + role)
             done = push(cluster, image("localhost/guarded:" + role, role), kubeconfig=str(path), check=False)
             self.assertEqual(done.returncode, 0 if role == "pusher" else 1, done.stderr)
             token = cluster.mk_kubectl("create", "token", "-n", "kube-system", "mk-kubeconfig-" + role).stdout.strip()
@@ -263,6 +265,19 @@ class Servers(unittest.TestCase):
         [number] = [each["id"] for each in servers if third.host.address + ":" in each["apiAddress"]]
         shell(first, f"mk members remove {number}")
         self.assertTrue(blob(first, layer).exists() or blob(second, layer).exists())
+
+    def test_a_dead_server_with_the_only_copy_of_an_image_leaves_only_as_lost(self) -> None:
+        first, second, third = three(fixture.lab, self.addCleanup, "dead")
+        made = image("localhost/only:latest", "only")
+        push(first, made)
+        third.kill()
+        for each in (first, second):
+            blob(each, made.layers[1]["digest"]).unlink()
+        remove = f"mk node remove {third.host.address}"
+        eventually(lambda: " no " in shell(first, "mk members").stdout, 30, "the loss of the server")
+        self.assertIn("`mk images remove ", shell(first, remove, check=False).stderr)
+        shell(first, remove + " --lost")
+        self.assertEqual(len(first.api.get("/mk/v1/servers")["items"]), 2)
 
     @long
     def test_a_returning_server_catches_up(self) -> None:

@@ -103,8 +103,7 @@ class ReplaceMachines(unittest.TestCase):
             eventually(lambda each=each: "held" in claim(others[0], each.host.name), 30, "the held removal")
         wait_logged("were deleted together", *others)
         self.assertEqual(roles(others[0]), ["leader", "voter"])
-        [held] = [each["id"] for each in servers(others[0]) if each["apiAddress"].startswith(others[1].host.address + ":")]
-        self.assertIn(f"mk members remove {held}", shell(others[0], "mk doctor", check=False).stdout)
+        self.assertIn(f"mk node remove {others[1].host.name}", shell(others[0], "mk doctor", check=False).stdout)
         others[1].stop()
         others[1].start()
         eventually(lambda: "held" not in claim(others[0], others[1].host.name), 30, "the end of the hold")

@@ -415,9 +415,9 @@ class Guides(GuideCase):
         eventually(lambda: "cni plugin not initialized" in json.dumps(self.node(cluster)["status"]["conditions"]))
 
     def test_servers(self):
-        """lab/witness.py gives the settings for two servers to its sites."""
+        """lab/witness.py gives the settings for two servers to its sites, and nodes/test_node_removal.py runs the removal."""
         (agent_token, add_agent, nodes, token, add_server, members, print_join, add_witness, drain, uncordon,
-         taint, untaint, label) = page_blocks("servers.md")
+         taint, untaint, label, _) = page_blocks("servers.md")
         [virtual_ip] = section_blocks("servers.md", "A virtual IP for the API", "yaml")
         virtual_ip = virtual_ip.replace("192.168.1.100", "192.168.1.230")
         first = self.server()
@@ -524,7 +524,7 @@ class Guides(GuideCase):
 
     def test_access_and_console(self):
         """nodes/test_kubeconfig.py runs the commands of the laptop."""
-        _, _, guest, _, status, console, viewer = page_blocks("remote-access.md")
+        _, _, guest, _, _, status, console, viewer = page_blocks("remote-access.md")
         [settings] = page_blocks("remote-access.md", "yaml")
         cluster = self.server()
         write_file(cluster, settings)
@@ -537,6 +537,8 @@ class Guides(GuideCase):
         get = f"curl -fsk -H 'Authorization: Bearer {token}' https://192.168.1.20:{PORT}"
         prints(cluster, get + "/api/v1/pods", "PodList")
         prints(cluster, get + "/console/", "<html")
+        follow(cluster, "mk kubeconfig revoke phone")
+        prints(cluster, get.replace("-fsk", "-sk") + "/api/v1/pods", "Unauthorized")
 
     def test_alerts(self):
         receiver, heartbeat = page_blocks("alerts.md", "yaml")

@@ -1,0 +1,95 @@
+#include "node_contents.h"
+
+#include <catch2/catch.hpp>
+
+#include "mk/api/mirror.h"
+
+using namespace mk;
+
+namespace {
+
+api::Object described(const std::string& yaml) {
+  return api::Object(api::parse_yaml(yaml).value());
+}
+
+cmd::NodeContents till_and_shop(const std::string& shop_is_ready = "True") {
+  const auto node = [](const std::string& name, const std::string& is_ready) {
+    return described("{metadata: {name: " + name + ", labels: {host: " + name +
+                     "}}, status: {conditions: [{type: Ready, status: '" + is_ready + "'}]}}");
+  };
+  return {"till", {node("till", "True"), node("shop", shop_is_ready)}, {}, {}};
+}
+
+std::string only_rescue(const cmd::NodeContents& contents) {
+  const auto copies = cmd::sole_copies(contents);
+  REQUIRE(copies.size() <= 1);
+  return copies.empty() ? "" : copies[0].rescue;
+}
+
+}  // namespace
+
+TEST_CASE("a volume that only the leaving node can mount holds up its removal") {
+  const auto rescue_of = [](const std::string& labels, const std::string& hosts, const std::string& phase) {
+    cmd::NodeContents contents = till_and_shop();
+    contents.volumes = {described(
+        "{metadata: {name: v, labels: {" + labels +
+        "}}, spec: {claimRef: {namespace: a, name: b}, nodeAffinity: {required: {nodeSelectorTerms: "
+        "[{matchExpressions: [{key: host, operator: In, values: [" +
+        hosts + "]}]}]}}}, status: {phase: " + phase + "}}")};
+    return only_rescue(contents);
+  };
+  CHECK(rescue_of("mk.io/local-path-node: till", "till", "Bound") == "run `mk volume move a/b shop`");
+  CHECK_THAT(rescue_of("mk.io/local-path-node: till", "till", "Released"), Catch::Contains("delete pv v`"));
+  CHECK_THAT(rescue_of("", "till", "Bound"), Catch::Contains("copy its data"));
+  CHECK(rescue_of("", "till, shop", "Bound").empty());
+  CHECK(rescue_of("mk.io/local-path-node: shop", "shop", "Bound").empty());
+}
+
+TEST_CASE("a replica may leave only if a Ready node has a current and equal one") {
+  using namespace api::mirror;
+  Record record = new_record("till");
+  record.slot = 1;
+  record.copies[1] = new_copy("shop");
+  for (Copy& each : record.copies) {
+    each.state = State::kCurrent;
+    each.report.disk = Disk::kUpToDate;
+  }
+  const auto copies_with = [&record](const std::string& shop_is_ready = "True") {
+    cmd::NodeContents contents = till_and_shop(shop_is_ready);
+    const api::Object volume = described("{metadata: {name: v}, spec: {claimRef: {namespace: a, name: b}}}");
+    contents.volumes = {as_mirrored(with_record(volume, record))};
+    REQUIRE(record_of(contents.volumes[0]));
+    return cmd::sole_copies(contents);
+  };
+  CHECK(copies_with().empty());
+  CHECK(copies_with("Unknown").size() == 1);
+  SECTION("the other replica is outdated") {
+    record.copies[1].state = State::kOutdated;
+    CHECK(copies_with().at(0).recovery == "`mk volume recover a/b shop`");
+  }
+  SECTION("the other replica has lost its files") {
+    record.copies[1].report.disk = Disk::kMissing;
+    CHECK(copies_with().size() == 1);
+  }
+  SECTION("the replicas differ") {
+    record.copies[0].details.comparing.comparison.result = Verdict::kDifferent;
+    CHECK_THAT(copies_with().at(0).rescue, Catch::Contains("`mk volume verify a/b`"));
+  }
+}
+
+TEST_CASE("a pod holds up the removal if it would not come back, or not with its files") {
+  const auto rescue_of = [](const std::string& owner, const std::string& path, const std::string& read_only) {
+    cmd::NodeContents contents = till_and_shop();
+    const std::string owners = owner.empty() ? "" : "{controller: true, kind: " + owner + "}";
+    contents.pods = {described("{metadata: {name: p, namespace: a, ownerReferences: [" + owners +
+                               "]}, spec: {volumes: [{name: v, hostPath: {path: " + path +
+                               "}}], containers: [{volumeMounts: [{name: v, readOnly: " + read_only +
+                               "}]}]}}")};
+    return only_rescue(contents);
+  };
+  CHECK_THAT(rescue_of("ReplicaSet", "/srv/photos", "false"), Catch::Contains("copy the directory"));
+  CHECK_THAT(rescue_of("", "/srv/photos", "true"), Catch::Contains("delete pod --namespace a p`"));
+  CHECK(rescue_of("ReplicaSet", "/srv/photos", "true").empty());
+  CHECK(rescue_of("ReplicaSet", "/dev/ttyUSB0", "false").empty());
+  CHECK(rescue_of("DaemonSet", "/var/log", "false").empty());
+}
