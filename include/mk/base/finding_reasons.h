@@ -263,6 +263,9 @@ inline constexpr FindingReasonRow kFindingReasons[] = {
     {"LimitExceeded", Severity::kWarning,
      "a namespace has used its [share](bounds.md#the-share-of-a-namespace), and its newest objects are left "
      "out"},
+    {"ManifestObjectsKept", Severity::kWarning,
+     "a file of the manifest directory is empty, or has lost an object that mk [does not "
+     "delete](workloads.md#manifests-in-a-folder)"},
     {"FailingCondition", Severity::kWarning, "an object of another kind has a failing condition"},
     {"RepeatedWarning", Severity::kWarning, "a warning event keeps repeating"},
     {"Affected", Severity::kNote, "a consequence of another finding, which is shown only below that finding"},

@@ -42,8 +42,14 @@ Result<std::vector<Manifest>> read_manifests(std::string_view text) {
   return out;
 }
 
+bool ends_within_line(std::string_view text) {
+  while (text.ends_with('\0')) text.remove_suffix(1);  // UTF-16 and UTF-32 pad the last character.
+  return !text.ends_with('\n') && !text.ends_with('\r') && !text.ends_with('}');
+}
+
 std::string AppliedFile::str() const {
   api::JsonObject out{{"sum", sum}, {"objects", api::JsonArray(objects.begin(), objects.end())}};
+  if (!kept.empty()) out["kept"] = api::JsonArray(kept.begin(), kept.end());
   if (!error.empty()) out["error"] = error;
   return api::to_json(out);
 }
@@ -54,6 +60,7 @@ AppliedFile AppliedFile::parse(std::string_view text) {
   if (!json.ok()) return out;
   out.sum = api::str(*json, "sum");
   out.objects = api::strings(*json, "objects");
+  out.kept = api::strings(*json, "kept");
   out.error = api::str(*json, "error");
   return out;
 }

@@ -21,10 +21,14 @@ struct Manifest {
 // custom resources). An error names the document.
 Result<std::vector<Manifest>> read_manifests(std::string_view text);
 
+// An interrupted download nearly always ends within a line. JSON needs no final line break.
+bool ends_within_line(std::string_view text);
+
 // What is remembered of a file that was applied.
 struct AppliedFile {
   std::string sum;                   // of the content that is in force whole; "": none is
   std::vector<std::string> objects;  // "apps/v1 Deployment shop/web"
+  std::vector<std::string> kept;     // those that the file has lost, and that mk has not deleted
   std::string error;
 
   std::string str() const;

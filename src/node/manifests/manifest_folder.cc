@@ -7,6 +7,7 @@
 #include <filesystem>
 #include <set>
 
+#include "manifests/pruning.h"
 #include "mk/base/c_string.h"
 #include "mk/base/files.h"
 #include "mk/base/log.h"
@@ -63,40 +64,62 @@ std::string identity_of(const api::Gvk& gvk, const api::Key& key) {
   return fmt::format("{} {} {}", gvk.group, gvk.kind, key.str());
 }
 
+// Each object is there with and without a namespace, because only the API knows whether it has one.
+void add_identities(const std::vector<Manifest>& manifests, std::set<std::string>& out) {
+  for (const Manifest& each : manifests) {
+    out.insert(identity_of(each.gvk, {"", each.key.name}));
+    out.insert(identity_of(each.gvk, {each.key.ns.empty() ? "default" : each.key.ns, each.key.name}));
+  }
+}
+
+// A file that seems cut off is not applied, because its last object may have lost fields too.
+Result<std::vector<Manifest>> read_whole_manifests(std::string_view text,
+                                                   const std::set<std::string>& earlier) {
+  MK_ASSIGN(auto manifests, read_manifests(text));
+  if (manifests.empty() || !ends_within_line(text)) return manifests;
+  std::set<std::string> present;
+  add_identities(manifests, present);
+  for (const std::string& each : earlier)
+    if (const auto object = RecordedObject::parse(each);
+        object && !present.contains(identity_of(object->gvk, object->key)))
+      return Error(Reason::kInvalid, "the file seems cut off, because it ends within a line and lacks " +
+                                         each + "; if it is complete, end it with a line break");
+  return manifests;
+}
+
 }  // namespace
 
-ManifestFolder::Marks ManifestFolder::look(const std::string& folder) {
-  Marks out;
+ManifestFolder::Listing ManifestFolder::look(const std::string& folder) {
+  Listing out;
   std::error_code code;
   for (fs::recursive_directory_iterator
            at(c_string(folder), fs::directory_options::follow_directory_symlink, code),
        end;
        !code && at != end; at.increment(code)) {
+    if (!is_manifest(at->path()) || file_exists(at->path().string() + ".skip")) continue;
+    // A link without a target is listed, so that it counts as a file that cannot be read.
     struct stat info {};
-    if (!is_manifest(at->path()) || sys::stat(at->path().string(), &info) != 0 || !S_ISREG(info.st_mode) ||
-        file_exists(at->path().string() + ".skip"))
-      continue;
+    if (sys::stat(at->path().string(), &info) == 0 && !S_ISREG(info.st_mode)) continue;
     // The name is that of a link and not of its target. Files of the Nix store all have one modification
     // time.
-    out[at->path().lexically_relative(folder).string()] =
+    out.marks[at->path().lexically_relative(folder).string()] =
         fmt::format("{} {} {}.{}", info.st_ino, info.st_size, info.st_ctim.tv_sec, info.st_ctim.tv_nsec);
   }
+  if (code && file_exists(folder)) out.error = fmt::format("cannot list {}: {}", folder, code.message());
   return out;
 }
 
-// Each object is there with and without a namespace, because only the API knows whether it has one.
 Result<std::set<std::string>> ManifestFolder::declared_in(const std::string& folder) {
+  const Listing listing = look(folder);
+  if (!listing.error.empty()) return Error(Reason::kInvalid, "it is not deleted while mk " + listing.error);
   std::set<std::string> out;
-  for (const auto& [name, mark] : look(folder)) {
+  for (const auto& [name, mark] : listing.marks) {
     const auto text = read_manifest_file(folder + "/" + name);
     const auto manifests = read_manifests(text.value_or(""));
-    if (!text.ok() || !manifests.ok())
+    if (!text.ok() || trim(*text).empty() || !manifests.ok())
       return Error(Reason::kInvalid,
-                   "it is not deleted while " + name + ", which may have it now, is invalid");
-    for (const Manifest& each : *manifests) {
-      out.insert(identity_of(each.gvk, {"", each.key.name}));
-      out.insert(identity_of(each.gvk, {each.key.ns.empty() ? "default" : each.key.ns, each.key.name}));
-    }
+                   "it is not deleted while " + name + ", which may have it now, is empty or invalid");
+    add_identities(*manifests, out);
   }
   return out;
 }
@@ -112,52 +135,80 @@ rt::Task<> ManifestFolder::run() {
 
 // False: something is to be tried again.
 rt::Task<bool> ManifestFolder::apply_changes() {
-  const auto marks = co_await pool_.run([folder = folder_] { return look(folder); });
-  for (const auto& [name, file] : files_)
-    if (!marks.contains(name)) applying_.end("manifest " + name);
-  std::erase_if(files_, [&](const auto& known) { return !marks.contains(known.first); });
+  const Listing listing = co_await pool_.run([folder = folder_] { return look(folder); });
+  listing.error.empty() ? applying_.end() : applying_.fail(listing.error);
+  for (const auto& [name, file] : files_) {
+    if (listing.marks.contains(name)) continue;
+    applying_.end("manifest " + name);
+    kept_.resolve(name);
+  }
+  std::erase_if(files_, [&](const auto& known) { return !listing.marks.contains(known.first); });
   bool fine = true;
-  for (const auto& [name, mark] : marks) {
+  for (const auto& [name, mark] : listing.marks) {
     File& file = files_[name];
-    if (file.done && file.mark == mark) continue;
-    file = {mark, false};
-    const bool done = (co_await rt::contain("manifests", name, apply_file(name))).value_or(false);
-    files_[name].done = done;
-    if (done) applying_.end("manifest " + name);
-    fine = fine && done;
+    if (file.state == State::kApplied && file.mark == mark) continue;
+    file = {mark, State::kFailed};
+    const State state = (co_await rt::contain("manifests", name, apply_file(name))).value_or(State::kFailed);
+    files_[name].state = state;
+    if (state != State::kFailed) applying_.end("manifest " + name);
+    fine = fine && state != State::kFailed;
   }
   co_return fine;
 }
 
-rt::Task<bool> ManifestFolder::apply_file(std::string name) {
+rt::Task<ManifestFolder::State> ManifestFolder::apply_file(std::string name) {
   const std::string key = key_of(name);
-  const AppliedFile before = co_await recall(key);
+  const auto before = co_await recall(key);
+  if (!before.ok()) {
+    applying_.fail(before.error().message(), "manifest " + name);
+    co_return State::kFailed;
+  }
   const auto text = co_await pool_.run([path = folder_ + "/" + name] { return read_manifest_file(path); });
-  AppliedFile after = before;
-  if (text.ok()) {
-    if (before.sum == pki::sha256_hex(*text)) co_return true;
-    after = co_await apply(*text, before);
-  } else {
+  AppliedFile after = *before;
+  if (!text.ok()) {
     after.sum.clear();
     after.error = text.error().message();
+  } else if (before->sum != pki::sha256_hex(*text)) {
+    after = co_await apply(*text, *before);
+    if (after.error.empty()) kLog.info("manifest applied", "file", name, "objects", after.objects.size());
   }
+  after.kept = co_await still_kept(after.kept);
+  report_kept(name, after);
   if (!after.error.empty()) applying_.fail(after.error, "manifest " + name);
-  if (after == before) co_return after.error.empty();
-  if (after.error.empty()) kLog.info("manifest applied", "file", name, "objects", after.objects.size());
+  if (after != *before) {
+    if (const auto remembered = co_await remember(key, after); !remembered.ok()) {
+      kLog.warn("cannot record which manifests are applied", "error", remembered.error().message());
+      co_return State::kFailed;
+    }
+  }
+  if (!after.error.empty()) co_return State::kFailed;
+  co_return after.kept.empty() ? State::kApplied : State::kKeepsObjects;
+}
 
-  const auto remembered = co_await remember(key, after);
-  if (!remembered.ok())
-    kLog.warn("cannot record which manifests are applied", "error", remembered.error().message());
-  co_return after.error.empty() && remembered.ok();
+void ManifestFolder::report_kept(const std::string& name, const AppliedFile& file) const {
+  if (file.kept.empty() || !file.error.empty())
+    kept_.resolve(name);
+  else if (file.objects.empty())
+    kept_.report(name, empty_file_finding("manifest " + name, folder_ + "/" + name, file.kept));
+  else
+    kept_.report(name, lost_objects_finding("manifest " + name, file.kept));
 }
 
 rt::Task<AppliedFile> ManifestFolder::apply(std::string text, AppliedFile before) {
   AppliedFile after;
-  auto manifests = read_manifests(text);
+  std::set<std::string> earlier(before.objects.begin(), before.objects.end());
+  earlier.insert(before.kept.begin(), before.kept.end());
+  auto manifests = read_whole_manifests(text, earlier);
   if (!manifests.ok()) {
     after = before;
     after.sum.clear();
     after.error = manifests.error().message();
+    co_return after;
+  }
+  // A failed download leaves such a file, so it is no evidence that the owner wants nothing.
+  if (manifests->empty()) {
+    after.kept.assign(earlier.begin(), earlier.end());
+    after.sum = pki::sha256_hex(text);
     co_return after;
   }
   std::set<std::string> now;
@@ -176,16 +227,18 @@ rt::Task<AppliedFile> ManifestFolder::apply(std::string text, AppliedFile before
       after.error = what + ": " + applied.error().message();
   }
   Result<std::set<std::string>> declared = std::set<std::string>();
-  if (after.error.empty() && !before.objects.empty())
+  if (after.error.empty() && !earlier.empty())
     declared = co_await pool_.run([folder = folder_] { return declared_in(folder); });
-  for (const auto& object : before.objects) {
+  for (const auto& object : earlier) {
     if (now.contains(object)) continue;
     // While something fails it is not known what else the file has.
     if (after.error.empty() && !declared.ok()) after.error = object + ": " + declared.error().message();
-    const auto removed = after.error.empty() ? co_await remove_one(object, *declared)
-                                             : Result<void>(Error(Reason::kUnknown, ""));
-    if (!removed.ok()) now.insert(object);
-    if (!removed.ok() && after.error.empty()) after.error = object + ": " + removed.error().message();
+    if (after.error.empty()) {
+      const auto fate = co_await settle(object, *declared, Pruning::kWhatIsSafe);
+      if (!fate.ok()) after.error = object + ": " + fate.error().message();
+      if (fate.ok() && *fate == Fate::kKept) after.kept.push_back(object);
+    }
+    if (!after.error.empty()) now.insert(object);
   }
   after.objects.assign(now.begin(), now.end());
   if (after.error.empty()) after.sum = pki::sha256_hex(text);
@@ -207,22 +260,43 @@ rt::Task<Result<std::string>> ManifestFolder::apply_one(Manifest manifest) {
   co_return name;
 }
 
-rt::Task<Result<void>> ManifestFolder::remove_one(std::string object, const std::set<std::string>& declared) {
-  const auto words = split(object, ' ');
-  if (words.size() != 3) co_return ok();
-  const auto resource = co_await resource_of(api::parse_gvk(words[0], words[1]));
+// Leaves out the objects that the owner has deleted, or has put into a file.
+rt::Task<std::vector<std::string>> ManifestFolder::still_kept(std::vector<std::string> kept) {
+  if (kept.empty()) co_return kept;
+  const auto found = co_await pool_.run([folder = folder_] { return declared_in(folder); });
+  const std::set<std::string> declared = found.value_or({});
+  std::vector<std::string> out;
+  for (const std::string& object : kept)
+    if ((co_await settle(object, declared, Pruning::kNothing)).value_or(Fate::kKept) == Fate::kKept)
+      out.push_back(object);
+  co_return out;
+}
+
+// Decides about an object that its file no longer has.
+rt::Task<Result<ManifestFolder::Fate>> ManifestFolder::settle(std::string object,
+                                                              const std::set<std::string>& declared,
+                                                              Pruning pruning) {
+  const auto recorded = RecordedObject::parse(object);
+  if (!recorded) co_return Fate::kSettled;
+  if (declared.contains(identity_of(recorded->gvk, recorded->key)))
+    co_return Fate::kSettled;  // It has moved.
+  const auto resource = co_await resource_of(recorded->gvk);
   if (!resource.ok() && resource.error().is(Reason::kNotFound))
-    co_return ok();  // its kind went, and all of it
+    co_return Fate::kSettled;  // its kind went, and all of it
   if (!resource.ok()) co_return resource.error();
-  const auto slash = words[2].find('/');
-  api::Key key = slash == std::string_view::npos ? api::Key("", std::string(words[2]))
-                                                 : api::Key(std::string(words[2].substr(0, slash)),
-                                                            std::string(words[2].substr(slash + 1)));
-  if (declared.contains(identity_of(resource->gvk(), key))) co_return ok();  // It has only moved.
+  const auto present = co_await admin_.get(resource->gvr, recorded->key);
+  if (!present.ok() && present.error().is(Reason::kNotFound)) co_return Fate::kSettled;
+  if (!present.ok()) co_return present.error();
+  if (present->deleting()) co_return Fate::kSettled;
+  if (pruning == Pruning::kNothing) co_return Fate::kKept;
+  MK_CO_ASSIGN(const bool is_safe, co_await is_safe_to_delete(admin_, recorded->gvk, *present));
+  if (!is_safe) co_return Fate::kKept;
   client::DeleteOptions options;
+  options.uid = present->uid();
   options.propagation = "Background";
-  co_return client::ignore_not_found(
-      co_await admin_.remove(resource->gvr, std::move(key), std::move(options)));
+  MK_CO_TRY(
+      client::ignore_not_found(co_await admin_.remove(resource->gvr, recorded->key, std::move(options))));
+  co_return Fate::kSettled;
 }
 
 rt::Task<Result<api::ResourceInfo>> ManifestFolder::resource_of(api::Gvk gvk) {
@@ -235,9 +309,10 @@ rt::Task<Result<api::ResourceInfo>> ManifestFolder::resource_of(api::Gvk gvk) {
                   fmt::format("no matches for kind \"{}\" in version \"{}\"", gvk.kind, gvk.api_version()));
 }
 
-rt::Task<AppliedFile> ManifestFolder::recall(std::string key) {
+rt::Task<Result<AppliedFile>> ManifestFolder::recall(std::string key) {
   const auto record = co_await admin_.get(api::resources::kConfigMaps, record_key());
-  if (!record.ok()) co_return AppliedFile();
+  if (!record.ok() && record.error().is(Reason::kNotFound)) co_return AppliedFile();
+  if (!record.ok()) co_return record.error();
   const auto* data = api::find(record->json(), "data");
   const auto* text = data == nullptr ? nullptr : api::member(*data, key);
   co_return text == nullptr || !text->is_string() ? AppliedFile() : AppliedFile::parse(text->get_string());

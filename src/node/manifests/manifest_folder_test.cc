@@ -3,6 +3,7 @@
 #include <catch2/catch.hpp>
 #include <filesystem>
 
+#include "mk/api/volume_matching.h"
 #include "mk/base/files.h"
 #include "mk/base/temp_dir.h"
 #include "mk/client/fake_client.h"
@@ -58,6 +59,13 @@ struct Folder {
 
 std::string config(const std::string& name, const std::string& more = "") {
   return "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: " + name + more + "}\n---\n";
+}
+
+// The finding about kept objects as its reader sees it, or "".
+std::string kept_report() {
+  for (const Finding& each : open_problems())
+    if (each.reason == "ManifestObjectsKept") return each.what + "; " + render(each.advice, {}).command;
+  return "";
 }
 
 }  // namespace
@@ -167,4 +175,103 @@ TEST_CASE("what others stand on comes first in a file", "[manifests]") {
   CHECK_FALSE(read_manifests("kind: ConfigMap\nmetadata: {name: a}\n").ok());
   CHECK_FALSE(read_manifests("just a text\n").ok());
   CHECK(read_manifests("# nothing\n").value().empty());
+}
+
+TEST_CASE("a file without objects deletes nothing, and is reported until it has some", "[manifests]") {
+  const std::string nothing =
+      GENERATE("", " \n\n", "# 404\n", "---\n", "{apiVersion: v1, kind: List, items: []}");
+  Folder folder;
+  folder.write("a.yaml", config("one") + config("two"));
+  folder.run([&]() -> rt::Task<> {
+    CHECK(co_await folder.soon([&] { return folder.record().find("default/two") != std::string::npos; }));
+    folder.write("a.yaml", nothing);
+    CHECK(co_await folder.soon([&] { return !kept_report().empty(); }));
+    CHECK_THAT(kept_report(), Catch::Contains("has no object") && Catch::Contains("ConfigMap default/two"));
+    CHECK((folder.has("default", "one") && folder.has("default", "two")));
+
+    folder.write("a.yaml", config("one"));
+    CHECK(co_await folder.soon([&] { return kept_report().empty() && !folder.has("default", "two"); }));
+    CHECK(folder.has("default", "one"));
+  });
+}
+
+TEST_CASE("a file that is cut off is not applied", "[manifests]") {
+  const std::string first = config("one") + "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: tw";
+  Folder folder;
+  folder.write("a.yaml", first + "o\n---\n" + config("three"));
+  folder.run([&]() -> rt::Task<> {
+    CHECK(co_await folder.soon([&] { return folder.record().find("default/two") != std::string::npos; }));
+    folder.write("a.yaml", first);
+    CHECK(co_await folder.soon([&] { return folder.record().find("seems cut off") != std::string::npos; }));
+    CHECK((folder.has("default", "two") && folder.has("default", "three") && !folder.has("default", "tw")));
+  });
+}
+
+TEST_CASE("nothing is deleted while another file is empty or has no target", "[manifests]") {
+  const bool is_link = GENERATE(false, true);
+  Folder folder;
+  folder.write("a.yaml", config("one") + config("moved"));
+  folder.run([&]() -> rt::Task<> {
+    CHECK(co_await folder.soon([&] { return folder.record().find("default/moved") != std::string::npos; }));
+    if (is_link)
+      std::filesystem::create_symlink("absent", folder.dir.path() + "/b.yaml");
+    else
+      folder.write("b.yaml", "");
+    folder.write("a.yaml", config("one"));
+    CHECK(co_await folder.soon([&] { return folder.record().find("while b.yaml") != std::string::npos; }));
+    CHECK(folder.has("default", "moved"));
+  });
+}
+
+TEST_CASE("an object whose deletion can take data along is kept until the owner acts", "[manifests]") {
+  struct Row {
+    api::Gvr resource;
+    std::string type, ns, command;
+  };
+  const Row row =
+      GENERATE(Row{api::resources::kNamespaces, "v1, kind: Namespace", "", "delete namespace a"},
+               Row{api::volume::kClaims, "v1, kind: PersistentVolumeClaim", "default",
+                   "delete persistentvolumeclaim a -n default"},
+               Row{api::volume::kVolumes, "v1, kind: PersistentVolume", "", "delete persistentvolume a"},
+               Row{kDefinitions, "apiextensions.k8s.io/v1, kind: CustomResourceDefinition", "",
+                   "delete customresourcedefinition.apiextensions.k8s.io a"},
+               Row{{"helm.cattle.io", "v1", "helmcharts"},
+                   "helm.cattle.io/v1, kind: HelmChart",
+                   "default",
+                   "delete helmchart.helm.cattle.io a -n default"},
+               Row{{"apps", "v1", "statefulsets"},
+                   "apps/v1, kind: StatefulSet",
+                   "default",
+                   "delete statefulset.apps a -n default"});
+  const bool owner_deletes = GENERATE(false, true);
+  const std::string object = "{apiVersion: " + row.type + ", metadata: {name: a}}\n";
+  const api::Key key(row.ns, "a");
+  Folder folder;
+  folder.client.put(kDefinitions, api::parse_yaml(R"(
+    metadata: {name: helmcharts.helm.cattle.io}
+    spec: {group: helm.cattle.io, scope: Namespaced, names: &names {plural: helmcharts, kind: HelmChart},
+           versions: [{name: v1, served: true, storage: true}]}
+    status: {acceptedNames: *names, conditions: [{type: Established, status: 'True'}]})")
+                                      .value());
+  folder.write("a.yaml", config("one") + config("two") + object);
+  folder.run([&]() -> rt::Task<> {
+    CHECK(co_await folder.soon([&] { return folder.record().find("default/two") != std::string::npos; }));
+    if (row.resource.resource == "statefulsets")
+      folder.client.put(
+          api::volume::kClaims,
+          api::parse_yaml("metadata: {name: data, namespace: default, ownerReferences: [{uid: '" +
+                          std::string(folder.client.find(row.resource, key).uid()) + "'}]}")
+              .value());
+    folder.write("a.yaml", config("one"));
+    CHECK(co_await folder.soon([&] { return !folder.has("default", "two") && !kept_report().empty(); }));
+    CHECK_THAT(kept_report(), Catch::Contains(row.command));
+    CHECK(folder.client.find(row.resource, key));
+
+    if (owner_deletes)
+      CHECK((co_await folder.client.remove(row.resource, key, client::DeleteOptions())).ok());
+    else
+      folder.write("b.yaml", object);
+    CHECK(co_await folder.soon([&] { return kept_report().empty(); }));
+    CHECK(static_cast<bool>(folder.client.find(row.resource, key)) == !owner_deletes);
+  });
 }

@@ -1,0 +1,30 @@
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "mk/api/types.h"
+#include "mk/base/finding.h"
+#include "mk/client/client.h"
+
+// Which of the objects that a file has lost are deleted, and the report of the others.
+namespace mk::node {
+
+// An object in the record of a file.
+struct RecordedObject {
+  api::Gvk gvk;
+  api::Key key;
+
+  static std::optional<RecordedObject> parse(std::string_view text);  // "apps/v1 Deployment shop/web"
+};
+
+// Whether the deletion of the object is known to take no namespace, claim or volume along.
+rt::Task<Result<bool>> is_safe_to_delete(client::Client& admin, api::Gvk gvk, api::Object object);
+
+// `kept` is not empty. `path` is that of the file.
+Finding empty_file_finding(const std::string& subject, const std::string& path,
+                           const std::vector<std::string>& kept);
+Finding lost_objects_finding(const std::string& subject, const std::vector<std::string>& kept);
+
+}  // namespace mk::node
