@@ -51,18 +51,14 @@ set -e
 $(stop_service_and_pods)
 END
 
-cat > "$tree/DEBIAN/postrm" << 'END'
+cat > "$tree/DEBIAN/postrm" << END
 #!/bin/sh
 set -e
+$(sed -n '/^# purge DATA_DIRECTORY/,/^)$/p' packaging/install.sh)
 [ ! -d /run/systemd/system ] || systemctl daemon-reload
-[ "$1" = purge ] || exit 0
+[ "\$1" = purge ] || exit 0
 rm -f /etc/systemd/system/multi-user.target.wants/mk.service
-# rm would delete the data of a volume that is still mounted.
-if grep -Es '^[^ ]+ /var/lib/mk/agent/(pods|plugins)/' /proc/mounts >&2; then
-  echo "nothing was purged: unmount the volumes above and purge the package again" >&2
-  exit 1
-fi
-rm -rf /var/lib/mk /etc/mk /run/mk /var/log/pods /var/log/containers
+purge /var/lib/mk
 echo "mk: a data directory other than /var/lib/mk is not deleted, and still holds the cluster's keys and Secrets"
 END
 chmod 755 "$tree"/DEBIAN/{preinst,postinst,prerm,postrm} "$tree"

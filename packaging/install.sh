@@ -607,14 +607,77 @@ CONF
 SCRIPT
 )
 
+# Prints the function with which the uninstall script purges. deb.sh copies it from here.
+purge_function() {
+  cat << 'SCRIPT'
+# purge DATA_DIRECTORY: deletes mk's state and settings, except for volumes, snapshots, backups and mounts.
+purge() (
+  set +e
+  if [ ! -r /proc/mounts ]; then
+    echo "mk: nothing was purged, because /proc/mounts does not show which disks are mounted" >&2
+    exit 0
+  fi
+  data=$(readlink -f "$1" || echo "$1")
+  nl='
+'
+  mount_points() {
+    awk '{ count = split($2, parts, "\\"); path = parts[1]
+           for (i = 2; i <= count; i++) {
+             code = substr(parts[i], 1, 1) * 64 + substr(parts[i], 2, 1) * 8 + substr(parts[i], 3, 1)
+             path = path sprintf("%c", code) substr(parts[i], 4)
+           }
+           print path }' /proc/mounts
+  }
+  # A setting can put volumes, snapshots or a backup destination among mk's own files.
+  owners_data() {
+    find "$data/server" "$data/server.left" "$data/server.undone" "$data/agent" "$(readlink -f /etc/mk)" -xdev -maxdepth 5 \
+      \( -path '*/agent/pods' -o -path '*/agent/plugins' -o -path '*/agent/containers' -o -path '*/agent/images' \
+      -o -path '*/agent/layers' -o -path '*/server/db' \) -prune -o \
+      -type d \( -name .mk-trash -o -name 'pvc-*' -o -path '*/site/keys' \) -prune -print -o \
+      -type f -name '*-[0-9][0-9][0-9][0-9][0-9][0-9][0-9][0-9][0-9][0-9]*' ! -path "$data/agent/*" -print 2> /dev/null |
+      sed 's,/\.mk-trash$,,; s,/site/keys$,,'
+  }
+  kept=$nl$(mount_points; owners_data)$nl
+  erase_below() {
+    for entry in "$1"/* "$1"/.[!.]* "$1"/..?*; do erase "$entry"; done
+  }
+  erase() {
+    case "$kept" in
+      *"$nl$1$nl"*) echo "mk: kept $1" ;;
+      *"$nl$1/"*) erase_below "$1" ;;
+      *) rm -rf "$1" ;;
+    esac
+  }
+  # Another data directory may hold files of these names that are not mk's.
+  if [ "$1" = /var/lib/mk ] || [ -e "$data/server/server-id" ] || [ -e "$data/agent/node-password" ]; then
+    for name in server server.left server.undone agent check from-k3s.json from-k3s-expected.json from-k3s-keys.txt; do
+      erase "$data/$name"
+    done
+    rmdir "$data/storage" "$data" 2> /dev/null
+    [ -e "$data" ] || [ ! -L "$1" ] || rm -f "$1"
+  else
+    echo "mk: $1 holds no data of mk; if its disk is not mounted, the cluster's keys and Secrets are still on that disk" >&2
+  fi
+  for each in /etc/mk /run/mk /var/log/pods /var/log/containers; do
+    if [ -L "$each" ]; then rm -f "$each"; else erase_below "$(readlink -f "$each" || echo "$each")"; fi
+    rmdir "$each" 2> /dev/null
+  done
+  [ -z "$(ls -A "$data" 2> /dev/null)" ] ||
+    echo "mk: volumes, snapshots, backups and other files stay in $data, and may hold secrets; delete them if you do not need them"
+)
+SCRIPT
+}
+
 write_uninstall() {
   replace "$UNINSTALL" 755 << END
 #!/bin/sh
 # Stops mk and its pods and removes it. The cluster's state, images and configuration stay unless --purge is given.
+# Volumes, snapshots and backups always stay.
 set -u
 PATH=\$PATH:/usr/sbin:/sbin
 what=\${1:-}
 $DATA_DIR_FUNCTION
+$(purge_function)
 if [ -e $WORDS ] || [ ! -e $LAST_DATA ]; then data=\$(data_dir ""); else data=\$(cat $LAST_DATA); fi
 [ ! -d /etc/mk ] || echo "\$data" > $LAST_DATA
 if [ -e $UNIT ]; then systemctl disable --now mk; fi
@@ -632,30 +695,12 @@ rm -f $UNIT $SHUTDOWN_UNIT $INIT $LOGROTATE
 [ "\$(readlink ${BIN%/*}/kubectl)" != mk ] || rm -f ${BIN%/*}/kubectl
 rm -rf $BIN $PROGRAMS
 if [ "\$what" = --purge ]; then
-  # rm would delete the data of a volume that is still mounted.
-  real=\$( (readlink -f "\$data" || echo "\$data") | sed 's/ /\\\\040/g')
-  if grep -Fs -e " /var/lib/mk/agent/pods/" -e " /var/lib/mk/agent/plugins/" -e " \$real/agent/pods/" -e " \$real/agent/plugins/" \\
-    /proc/mounts >&2; then
-    echo "nothing was purged: unmount the volumes above and run this script again" >&2
-    exit 1
-  fi
-  # Another data directory may hold files that are not mk's.
-  if [ -e "\$data/server/server-id" ] || [ -e "\$data/agent/node-password" ]; then
-    for name in server server.left server.undone agent storage from-k3s.json from-k3s-expected.json from-k3s-keys.txt; do
-      rm -rf "\${data:?}/\$name"
-    done
-    rmdir "\$data" 2> /dev/null
-  elif [ "\$data" != /var/lib/mk ]; then
-    echo "\$data holds no data of mk; if its disk is not mounted, the cluster's keys and Secrets are still on that disk" >&2
-  fi
-  for each in /var/lib/mk /etc/mk; do  # a mount point can only be emptied
-    if grep -Fqs " \$each " /proc/mounts; then find "\$each" -mindepth 1 -delete; else rm -rf "\$each"; fi
-  done
-  rm -rf /run/mk $LOG $LOG.[0-9]* /var/log/pods /var/log/containers
+  purge "\$data"
+  rm -f $LOG $LOG.[0-9]*
   rm -f $UNINSTALL
   echo "mk is uninstalled" >&2
 else
-  echo "the cluster's state stays in \$data and /etc/mk; $UNINSTALL --purge removes it too"
+  echo "the cluster's state stays in \$data and /etc/mk; $UNINSTALL --purge removes it too, but no volume"
 fi
 END
 }

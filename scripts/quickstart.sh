@@ -367,7 +367,7 @@ clean_machine() {
   local state=/var/lib/mk
   [ ! -e /var/lib/mk/quickstart-disk ] || state=/var/lib/mk-quickstart.img
   unmount_own_disk
-  step "all is gone but the files; for a fresh start: rm -rf $state /etc/mk/mk.yaml"
+  step "all is gone but the files; for a fresh start, which deletes the volumes too: rm -rf --one-file-system $state /etc/mk/mk.yaml"
 }
 
 # Earlier versions of the script marked neither the data directory nor their registries.yaml.

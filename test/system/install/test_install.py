@@ -353,7 +353,7 @@ class Package(Release):
         self.assertEqual(self.inside("cat /etc/mk/service.args"), "agent --node-name edge\n")
         self.assertIn("mk cleanup --node-name edge\n", self.inside("dpkg -r mk; cat /called"))
         self.assertEqual(self.inside("cat /etc/mk/service.args; ls /var/lib/mk"), "agent --node-name edge\nserver\n")
-        self.inside("dpkg -P mk")
+        self.inside("mount -t proc proc /proc && dpkg -P mk")
         left = self.inside("ls -d /usr/bin/mk /usr/lib/mk /usr/lib/systemd/system/mk* /etc/mk /var/lib/mk "
                            "/var/lib/dpkg/info/mk.*", check=False)
         self.assertEqual(left, "")
@@ -381,16 +381,25 @@ class Package(Release):
         page = self.inside("dpkg-deb --fsys-tarfile /mk.deb | tar -xO ./usr/share/man/man1/mk.1.gz | gzip -d")
         self.assertTrue(page.startswith(".TH MK 1"), page[:80])
 
-    def test_a_purge_leaves_a_volume_that_is_still_mounted(self):
+    def test_a_purge_keeps_volumes_snapshots_backups_and_mounts(self):
         self.install()
         self.host.run("cp", self.root + "/usr/local/bin/mk-uninstall.sh", "/mnt/root/uninstall.sh")
-        volume = "/var/lib/mk/agent/pods/1/volumes/kubernetes.io~local-volume/data"
-        self.inside(f"dpkg -i /mk.deb && mkdir -p /disk {volume} && echo kept > /disk/file && "
-                    f"mount -t proc proc /proc && mount --bind /disk {volume}")
-        for purge in ("dpkg -P mk", "sh /uninstall.sh --purge"):
-            self.assertIn("nothing was purged", self.inside(f"! {purge} 2>&1"))
-            self.assertEqual(self.inside("cat /disk/file"), "kept\n")
-        self.assertEqual(self.inside(f"umount {volume} && dpkg -P mk > /dev/null && [ ! -e /var/lib/mk ] && ls /disk"), "file\n")
+        kept = sorted("/var/lib/mk/" + each for each in (
+            "storage/pvc-1_shop_db/file", "storage/.mk-trash/1/file", "storage/mirrors/pvc-2/data", "backups/site/config",
+            "server/snapshots/mk-shop-1799147981", "server.left/1/snapshots/mk-shop-1799147981.zip", "server/usb/site/keys/1",
+            "server/usb/volumes/config", "agent/volumes/.mk-trash/spare", "agent/volumes/shop/db/file"))
+        own = ["/var/lib/mk/" + each for each in ("server/token", "server/db/log", "server/backup/password", "server/.hidden",
+                                                  "server.left/1/token", "agent/node-password", "agent/pods/2/pvc-3/file")]
+        mounts = ("/var/lib/mk/agent/pods/1/data", "/var/lib/mk/server/my 1 disk", "/etc/mk/more", "/var/log/pods/disk")
+        self.inside("mount -t proc proc /proc && mkdir /disk && echo kept > /disk/file")
+        for each in mounts:  # A bind mount has the device of its parent.
+            self.inside(f"mkdir -p '{each}' && mount --bind /disk '{each}'")
+        for purge in ("dpkg -i /mk.deb && dpkg -P mk", "sh /uninstall.sh --purge"):
+            self.inside(" && ".join(f"install -D /etc/passwd {each}" for each in kept + own))
+            self.assertIn("kept /var/lib/mk/server/my 1 disk", self.inside(purge))
+            self.assertEqual(self.inside("cat /disk/file; ls -A /etc/mk"), "kept\nmore\n")
+            left = self.inside("find /var/lib/mk -type f ! -samefile /disk/file")
+            self.assertEqual(sorted(left.splitlines()), kept)
 
     def test_the_script_ends_with_the_version_and_a_command_that_sudo_finds(self):
         self.write(f"{self.release}/{self.name}", "#!/bin/sh\necho 'mk v1.2.3 (commit 4)'\n")
@@ -417,12 +426,9 @@ class Package(Release):
     def test_a_purge_deletes_only_the_files_of_mk_in_another_data_directory(self):
         self.install(MK_DATA_DIR="/my disk")
         self.host.run("sh", "-c", f"cp -r {self.root}/. /mnt/root/")
-        volume = "'/my disk/agent/pods/1/data'"
-        self.inside(f"mkdir -p '/my disk/server' /other {volume} && touch '/my disk/server/server-id' '/my disk/photos' && "
-                    f"mount -t proc proc /proc && mount --bind /other {volume}")
+        self.inside("mkdir -p '/my disk/server' && touch '/my disk/server/server-id' '/my disk/photos' && mount -t proc proc /proc")
         self.assertIn("state stays in /my disk and", self.inside("/usr/local/bin/mk-uninstall.sh"))
-        self.assertIn("nothing was purged", self.inside("! /usr/local/bin/mk-uninstall.sh --purge 2>&1"))
-        left = self.inside(f"umount {volume} && /usr/local/bin/mk-uninstall.sh --purge && ls '/my disk' && "
+        left = self.inside("/usr/local/bin/mk-uninstall.sh --purge > /dev/null && ls '/my disk' && "
                            "find /etc -name mk -o -name 'mk*.service'")
         self.assertEqual(left, "photos\n")
 
