@@ -57,6 +57,9 @@ Result<api::PlannedRelease> parse_release_file(std::string_view text) {
 }
 
 rt::Task<Channels::Answer> Channels::read(api::Object plan) {
+  // The API refuses such a Plan, but an earlier release may have stored it.
+  if (plan.text_at("spec.publicKey").empty() && !plan.text_at("spec.channel").starts_with("https://"))
+    co_return Answer{Error(Reason::kInvalid, api::upgrade_plan_refusal(plan)), kPollInterval};
   const std::string name(plan.name());
   const std::string spec_id =
       std::string(plan.uid()) + "/" + std::to_string(api::num(plan.json(), "metadata.generation"));

@@ -2,6 +2,8 @@
 
 #include <catch2/catch.hpp>
 
+#include "mk/rt/loop.h"
+
 using namespace mk;
 using namespace controller::upgradeplan;
 
@@ -21,4 +23,18 @@ TEST_CASE("only a file with a version and a URL describes a release", "[upgradep
                            R"({"version": "v1.37.3+mk.2", "url": "/srv/mk"})",
                            R"({"version": "v1.37.3+mk.2", "url": "https://r\n"})"})
     CHECK_FALSE(parse_release_file(text).ok());
+}
+
+TEST_CASE("the channel of a stored Plan without TLS and a key is not asked", "[upgradeplan]") {
+  rt::Loop loop;
+  rt::ManualClock clock;
+  Channels channels(clock);
+  const api::Object plan(
+      api::parse_yaml("{metadata: {name: a}, spec: {channel: 'http://127.0.0.1:1'}}").value());
+  const auto read = [&]() -> rt::Task<> {
+    const auto answer = co_await channels.read(plan);
+    CHECK((!answer.release.ok() &&
+           answer.release.error().message().starts_with("spec.channel is not https://")));
+  };
+  rt::run_until_done(loop, read());
 }

@@ -25,12 +25,29 @@ bool add_fields(api::Json& to, const api::Json& from) {
   return has_added;
 }
 
+// The same for the validation rules of the spec. No rule is removed, so that two releases do not take turns.
+bool add_rules(api::Json& to, const api::Json& from) {
+  constexpr std::string_view kRules = "schema.openAPIV3Schema.properties.spec.x-kubernetes-validations";
+  api::JsonArray rules = api::list(to, kRules);
+  const std::size_t before = rules.size();
+  for (const api::Json& each : api::list(from, kRules)) {
+    const auto is_same = [&each](const api::Json& other) {
+      return api::str(other, "rule") == api::str(each, "rule");
+    };
+    if (std::ranges::none_of(rules, is_same)) rules.push_back(each);
+  }
+  if (rules.size() == before) return false;
+  api::set(to, kRules, std::move(rules));
+  return true;
+}
+
 }  // namespace
 
 std::optional<api::Json> upgraded_definition(api::Json stored, const api::Json& wanted) {
   api::Json version = api::list(wanted, "spec.versions").at(0);
   for (api::Json& each : stored.at("spec").at("versions").as_array()) {
-    if (api::str(each, "name") != api::str(version, "name") || !add_fields(each, version)) continue;
+    if (api::str(each, "name") != api::str(version, "name")) continue;
+    if (!add_fields(each, version)) return add_rules(each, version) ? std::optional(stored) : std::nullopt;
     add_fields(version, each);
     api::set(version, "storage", api::flag(each, "storage"));
     each = std::move(version);

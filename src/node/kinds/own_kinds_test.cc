@@ -31,3 +31,12 @@ TEST_CASE("each own definition gains the fields that it lacks, and loses none") 
       CHECK(upgraded_definition(other, ours) == later);
     }
 }
+
+TEST_CASE("a stored definition gains the validation rules that it lacks") {
+  const api::Json ours = plan_definitions().at(0);
+  api::Json earlier = ours;
+  api::Json& schema = earlier.at("spec").at("versions").at(0).at("schema").at("openAPIV3Schema");
+  schema.at("properties").at("spec").at("x-kubernetes-validations").as_array().pop_back();
+  CHECK(upgraded_definition(earlier, ours) == ours);
+  CHECK_FALSE(upgraded_definition(ours, earlier));
+}

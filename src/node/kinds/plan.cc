@@ -31,10 +31,17 @@ constexpr const char* kPlan = R"(
               x-kubernetes-validations:
               - rule: 'has(self.version) ? has(self.url) : has(self.channel) && !has(self.url)'
                 message: set channel, or version and url
+              - rule: >-
+                  has(self.publicKey) && self.publicKey != '' || (has(self.version) ?
+                  !has(self.url) || self.url.startsWith('https://') :
+                  !has(self.channel) || self.channel.startsWith('https://'))
+                message: an http:// URL needs publicKey, because anyone on the network path could replace the
+                  release; use https://, or sign the release and set publicKey
               properties:
                 channel:
                   description: The URL of a release channel, whose current release the nodes install. The
                     controller reads it every 15 minutes, unless version is set. A channel downgrades no node.
+                    An http:// URL needs publicKey.
                   type: string
                   pattern: ^https?://[^?#]+$
                 url:

@@ -139,14 +139,10 @@ class UpgradePlans(Releases):
 
         bad, good, best = (self.version[:-1] + digit for digit in "789")
         spec = {"version": bad, "url": self.release(bad, lambda path: self.broken(path, bad))}
-        cluster.api.create(PLANS, {"apiVersion": "upgrade.mk.io/v1", "kind": "Plan", "metadata": {"name": "all"}, "spec": spec})
-        eventually(lambda: said()["reason"] == "InsecureURL", 60, "the refusal of http:// without a key")
         front = Redirector(self, f"{fixture.lab.NETWORK}.1", self.url)
         host.run("sh", "-c", f"cat {front.certificate} >> /etc/ssl/certs/ca-certificates.crt")
-        cluster.api.patch("merge", PLANS + "/all", {"spec": {"url": f"{front.url}/{bad}"}})
+        cluster.api.create(PLANS, plan("all", version=bad, url=f"{front.url}/{bad}"))
         eventually(lambda: "redirects to an address without TLS" in said()["message"], 60, "the refusal of the redirect")
-        cluster.api.patch("merge", PLANS + "/all", {"spec": spec})
-        eventually(lambda: said()["reason"] == "InsecureURL", 60, "the refusal of http:// without a key")
         (key, public), (_, other) = self.keys("a"), self.keys("b")
         self.sign(bad, key)
         # A node's annotation does not override the selector.
@@ -162,8 +158,8 @@ class UpgradePlans(Releases):
         cluster.api.delete(PLANS + "/others")
         # The plan's key takes precedence over the one that the install script has kept.
         host.run("sh", "-c", 'printf %s "$0" > /etc/mk/release.pub', other)
-        cluster.api.patch("merge", PLANS + "/all", {"spec": {"publicKey": public}})
-        eventually(lambda: said()["reason"] == "WentBack", 60, "the end of the plan")
+        cluster.api.patch("merge", PLANS + "/all", {"spec": {**spec, "publicKey": public}})
+        eventually(lambda: said()["reason"] == "WentBack" and "redirects" not in said()["message"], 60, "the end of the plan")
         self.assertRegex(said()["message"], f"^{host.name} went back to .*: .*previous release was restored; change the plan")
         cluster.wait_ready(host.name)
         self.assertEqual(runs(), self.version)
@@ -341,6 +337,14 @@ class Channels(unittest.TestCase):
         github.server_close()
         self.poll(first, "False", "connect")
 
+    def test_a_plan_without_tls_and_a_key_is_refused(self):
+        api, url = self.cluster.api, f"http://{fixture.lab.NETWORK}.1:1"
+        for spec in ({"channel": url}, {"channel": url, "publicKey": ""}, {"version": "v1", "url": url}):
+            self.assertIn("needs publicKey", api.request("POST", PLANS, plan("all", **spec)).text)
+        api.create(PLANS, plan("all", channel=url, publicKey="unused"))
+        with self.assertRaisesRegex(AssertionError, "needs publicKey"):
+            api.patch("merge", PLANS + "/all", {"spec": {"publicKey": None}})
+
     def test_the_definition_of_an_earlier_release_gets_the_new_fields(self):
         definition = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/plans.upgrade.mk.io"
         spec = "/spec/versions/0/schema/openAPIV3Schema/properties/spec"
@@ -349,6 +353,6 @@ class Channels(unittest.TestCase):
                                                     {"op": "add", "path": spec + "/required", "value": ["url", "version"]}])
         self.cluster.stop()
         self.cluster.start()
-        channel = f"http://{fixture.lab.NETWORK}.1:1"
+        channel = f"https://{fixture.lab.NETWORK}.1:1"
         eventually(lambda: self.cluster.api.request("GET", "/readyz").status == 200, 30, "readiness")
         self.assertEqual(self.cluster.api.create(PLANS, plan("all", channel=channel))["spec"]["channel"], channel)
