@@ -43,14 +43,23 @@ std::string advice_for_unknown_flag(const FlagSet& flags, const std::string& spe
   return meant.empty() ? "--help lists them all" : "did you mean --" + meant + "?";
 }
 
+std::string usual_spelling(const std::string& key) {
+  std::string usual = replace_all(to_lower(key), "_", "-");
+  if (usual.ends_with('+')) usual.pop_back();
+  return usual.erase(0, usual.find_first_not_of('-'));
+}
+
+// The setting that an unknown key nearly names, or "".
+std::string meant_setting(const FlagSet& flags, const std::string& key) {
+  const std::string usual = usual_spelling(key);
+  return flags.look_up(usual) != nullptr ? usual : nearest_flag(flags, usual);
+}
+
 std::string advice_for_unknown_key(const FlagSet& flags, const std::string& key) {
   if (key == "mirrors" || key == "configs") return "it belongs in registries.yaml";
-  std::string usual = replace_all(to_lower(key), "_", "-");
-  usual.erase(0, usual.find_first_not_of('-'));
-  if (flags.look_up(usual) != nullptr) return "write it as \"" + usual + "\"";
-  if (const std::string meant = nearest_flag(flags, usual); !meant.empty())
-    return "did you mean \"" + meant + "\"?";
-  return "`mk server --help` lists the settings";
+  const std::string meant = meant_setting(flags, key);
+  if (meant.empty()) return "`mk server --help` lists the settings";
+  return meant == usual_spelling(key) ? "write it as \"" + meant + "\"" : "did you mean \"" + meant + "\"?";
 }
 
 // The parts of a value, in a spelling that can be compared.
@@ -277,6 +286,9 @@ Result<void> FlagSet::read_config_text(const std::string& path, const std::strin
     Flag* flag = find(entry.key.substr(0, entry.key.size() - (append ? 1 : 0)));
     if (flag == nullptr) {
       file.warn(entry, "is an unknown key and is ignored; " + advice_for_unknown_key(*this, entry.key));
+      if (!meant_setting(*this, entry.key).empty())
+        near_misses_.push_back(file.place(entry) + " is an unknown key; " +
+                               advice_for_unknown_key(*this, entry.key));
       if (path.ends_with(kInstalledFlags))
         installed_mistakes_.push_back(file.place(entry) + " is an unknown flag; " +
                                       advice_for_unknown_key(*this, entry.key));

@@ -190,3 +190,21 @@ TEST_CASE("the memory limit is a quantity that a server can run in") {
   for (const char* wrong : {"256", "256MB", "-1Gi"})
     CHECK(!cmd::NodeFlags().read({"--config", "/none.yaml", "--memory-limit", wrong}).ok());
 }
+
+TEST_CASE("a key that nearly names a setting is a near miss, and another unknown key is not") {
+  const auto near_misses = [](const std::string& key) {
+    std::vector<std::string> addresses;
+    cmd::FlagSet flags;
+    flags.list("publish-addresses", addresses, "");
+    REQUIRE(flags.read_config_text("c", key + ": [eth0]").ok());
+    return flags.near_misses();
+  };
+  for (const char* key :
+       {"publish-address", "publish_addresses", "publishAddresses", "publish-address+", "publish"}) {
+    CAPTURE(key);
+    REQUIRE(near_misses(key).size() == 1);
+    CHECK_THAT(near_misses(key).front(), Catch::Contains("\"publish-addresses\""));
+  }
+  for (const char* key : {"publish-addresses", "publish-addresses+", "x-owner"})
+    CHECK(near_misses(key).empty());
+}

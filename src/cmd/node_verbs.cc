@@ -7,6 +7,7 @@
 #include "json_output.h"
 #include "mk/base/c_string.h"
 #include "mk/base/journal.h"
+#include "mk/base/strings.h"
 #include "mk/cmd/flags.h"
 #include "mk/cmd/verbs.h"
 #include "mk/instance/health_notes.h"
@@ -98,7 +99,9 @@ int run_with_options(const char* command, std::vector<std::string> arguments, Ru
 
 Result<void> check_start(const NodeFlags& flags, NodeRole role) {
   MK_TRY(accept_settings(flags, role == NodeRole::kServer));
-  return node::check_settings(flags.options(), role);
+  MK_TRY(node::check_settings(flags.options(), role));
+  const auto& misses = flags.flags().near_misses();
+  return misses.empty() ? ok() : Result<void>(Error(Reason::kInvalid, join(misses, "\n")));
 }
 
 }  // namespace

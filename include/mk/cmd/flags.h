@@ -78,6 +78,9 @@ class FlagSet {
   const std::vector<std::string>& config_warnings() const { return config_warnings_; }  // logged already
   // The install script cannot tell a misspelled flag, or one without its value, so a start refuses these.
   const std::vector<std::string>& installed_mistakes() const { return installed_mistakes_; }
+  // The unknown keys that nearly name a setting, whose protection the owner may rely on. `mk check` fails for
+  // them. A start only reports them, because an unattended machine must come back after a reboot.
+  const std::vector<std::string>& near_misses() const { return near_misses_; }
   Result<void> read_environment();
   // `positional` gets what is no flag. kInvalid: unknown flag, missing or bad value.
   Result<void> read_arguments(const std::vector<std::string>& arguments, std::vector<std::string>& positional,
@@ -99,7 +102,7 @@ class FlagSet {
   std::string group_, role_;  // of the flags that are being added
   std::map<std::string, std::string> aliases_;
   std::vector<std::pair<std::string, std::string>> variables_;
-  std::vector<std::string> config_warnings_, installed_mistakes_;
+  std::vector<std::string> config_warnings_, installed_mistakes_, near_misses_;
   std::vector<std::string>* unknown_ = nullptr;
 };
 

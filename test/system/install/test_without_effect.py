@@ -60,6 +60,7 @@ class WithoutEffect(unittest.TestCase):
         checked = cluster.host.run(fixture.lab.mk, "check", "--config", str(config), *flags, check=False).stdout
         for name in (*UNSUPPORTED, "backup-destinaton"):
             self.assertIn(name, checked)
+        self.assertRegex(checked, "MISSING +settings .*backup-destinaton")
         cluster.flags += ["--config", str(config)]
         cluster.start()
         cluster.wait_finding("SettingIgnored")
