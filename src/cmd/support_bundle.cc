@@ -7,6 +7,7 @@
 
 #include "admin.h"
 #include "mk/base/files.h"
+#include "mk/base/strings.h"
 #include "mk/base/sys.h"
 #include "mk/base/version.h"
 #include "mk/cmd/verbs.h"
@@ -14,6 +15,7 @@
 #include "support/bundle.h"
 #include "support/machine.h"
 #include "support/redact.h"
+#include "support/secret_search.h"
 #include "usage.h"
 
 // `mk support-bundle`: the cluster's objects and what there is to know of this machine, in one file, without
@@ -29,26 +31,65 @@ class Collector {
   // What cannot be had is said in problems.txt: a cluster in trouble is why somebody collects.
   Result<void> collect() {
     MK_TRY(bundle_.add("version.txt", std::string(kVersion) + "\n"));
-    for (auto& [name, text] :
-         describe_machine(flags_.config_file(), flags_.options().private_registry, redactor_))
-      MK_TRY(add("machine/" + name, redact_text(std::move(text))));
-    MK_TRY(collect_resources("/api/v1"));
-    const api::Json groups = ask("/apis");
-    for (const auto& group : api::list(groups, "groups"))
-      MK_TRY(collect_resources("/apis/" + std::string(api::str(group, "preferredVersion.groupVersion"))));
-    return add("problems.txt", problems_);
+    const MachineFiles machine =
+        describe_machine(flags_.config_file(), flags_.options().private_registry, redactor_);
+    for (const std::string& secret : redactor_.seen()) search_.add(secret);
+    const Result<void> searchable = learn_secrets();
+    MK_TRY(add_machine(machine));
+    if (searchable.ok()) {
+      MK_TRY(add_machine(describe_activity()));
+      MK_TRY(collect_resources("/api/v1"));
+      const api::Json groups = ask("/apis");
+      for (const auto& group : api::list(groups, "groups"))
+        MK_TRY(collect_resources("/apis/" + std::string(api::str(group, "preferredVersion.groupVersion"))));
+    } else {
+      omission_ = "the bundle has no objects and no logs, because they cannot be searched for secrets: " +
+                  searchable.error().message() + "\n";
+    }
+    return add_text("problems.txt", omission_ + problems_);
   }
 
+  const std::string& omission() const { return omission_; }  // one line, or ""
+
  private:
-  Result<void> add(const std::string& name, std::string text) {
-    return bundle_.add(name, redactor_.remove_seen(std::move(text)));
+  Result<void> learn_secrets() {
+    MK_ASSIGN(const auto keys, read_machine_keys(flags_.options()));
+    for (const std::string& key : keys) search_.add(key);
+    progress_.set("reading the Secrets");
+    std::string next;
+    do {
+      MK_ASSIGN(
+          const api::Json page,
+          ask_server(kubeconfig_, Question{"GET", "/api/v1/secrets?limit=20&continue=" + url_encode(next)}));
+      for (const api::Json& secret : api::list(page, "items")) learn_secret(secret);
+      next = api::str(page, "metadata.continue");
+    } while (!next.empty());
+    return ok();
+  }
+
+  void learn_secret(const api::Json& secret) {
+    for (const auto& each : api::object(secret, "data")) {
+      if (!each.value().is_string()) continue;
+      const std::string value = base64_decode(each.value().get_string()).value_or("");
+      // The token of a service account comes with the name of its namespace, which is no secret.
+      if (each.key() != "namespace" || value != api::str(secret, "metadata.namespace")) search_.add(value);
+    }
+  }
+
+  Result<void> add_text(const std::string& name, const std::string& text) {
+    return bundle_.add(name, search_.remove_from(redact_text(text)));
+  }
+
+  Result<void> add_machine(const MachineFiles& files) {
+    for (const auto& [name, text] : files) MK_TRY(add_text("machine/" + name, text));
+    return ok();
   }
 
   api::Json ask(const std::string& path) {
     progress_.set("reading " + path);
     auto answer = ask_server(kubeconfig_, Question{"GET", path});
     if (answer.ok()) return std::move(answer).value();
-    problems_ += fmt::format("{}: {}\n", path, redact_text(answer.error().message()));
+    problems_ += fmt::format("{}: {}\n", path, answer.error().message());
     return nullptr;
   }
 
@@ -60,12 +101,14 @@ class Collector {
       if (std::find(verbs.begin(), verbs.end(), "list") == verbs.end()) continue;
       api::Json objects = ask(version + "/" + name);
       if (objects.is_null() || api::list(objects, "items").empty()) continue;
+      const api::Gvk gvk = api::parse_gvk(api::str(served, "groupVersion"), api::str(resource, "kind"));
       std::string text;
       for (api::Json object : api::list(objects, "items")) {
-        redact_object(object);
+        redact_object(gvk, object);
+        search_.remove_within(object);
         text += "---\n" + api::to_yaml(object);
       }
-      MK_TRY(add("objects" + version.substr(version.find('/', 1)) + "/" + name + ".yaml", text));
+      MK_TRY(bundle_.add("objects" + version.substr(version.find('/', 1)) + "/" + name + ".yaml", text));
     }
     return ok();
   }
@@ -74,7 +117,8 @@ class Collector {
   const KubeconfigChoice kubeconfig_;
   Bundle& bundle_;
   SettingsRedactor redactor_;
-  std::string problems_;
+  SecretSearch search_;
+  std::string problems_, omission_;
   Progress progress_{"examining this machine"};
 };
 
@@ -89,7 +133,13 @@ Result<void> check_new_file(const std::filesystem::path& path) {
 Result<void> write_bundle(const AdminFlags& flags, const std::string& path) {
   MK_TRY(check_new_file(path));
   Bundle bundle;
-  MK_TRY(Collector(flags, bundle).collect());
+  std::string omission;
+  {
+    Collector collector(flags, bundle);  // Its progress line ends with it.
+    MK_TRY(collector.collect());
+    omission = collector.omission();
+  }
+  if (!omission.empty()) fmt::print(stderr, "mk support-bundle: {}", omission);
   MK_ASSIGN(const std::string bytes, bundle.finish());
   MK_TRY(check_new_file(path));  // collecting can take minutes
   return write_file(path, bytes, 0600);

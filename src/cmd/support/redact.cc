@@ -4,9 +4,10 @@
 #include <re2/re2.h>
 
 #include <algorithm>
-#include <cctype>
 #include <span>
 #include <utility>
+
+#include "mk/api/resource.h"
 
 namespace mk::cmd {
 
@@ -37,84 +38,213 @@ std::span<const Pattern> patterns() {
   return kPatterns;
 }
 
-bool is_secret_name(std::string_view name) {
-  constexpr std::string_view kEnds[] = {"password",    "passwd",    "passphrase",   "token",
-                                        "secret",      "apikey",    "secretkey",    "privatekey",
-                                        "credentials", "accesskey", "authorization"};
-  std::string plain;
-  for (const char c : name) {
-    if (std::isalnum(static_cast<unsigned char>(c)) != 0)
-      plain.push_back(static_cast<char>(std::tolower(static_cast<unsigned char>(c))));
-  }
-  return std::any_of(std::begin(kEnds), std::end(kEnds), [&](auto end) { return plain.ends_with(end); });
+// Kinds whose fields mk knows. Any field of another kind may hold a secret.
+bool is_known_kind(const api::Gvk& gvk) {
+  return api::find_builtin(gvk) != nullptr || gvk.group == "gateway.networking.k8s.io" ||
+         gvk.group.ends_with(".mk.io");
 }
 
-Json removed(const Json& value) {
-  const std::string_view text = value.is_string() ? std::string_view(value.get_string()) : std::string_view();
-  if (text.ends_with(" characters removed)")) return value;  // by another rule
-  return api::text(fmt::format("({} characters removed)", text.size()));
+// The fields of known kinds whose texts are names, addresses, times or states. All other texts are removed.
+constexpr std::string_view kKeptFields[] = {"accessModes",
+                                            "action",
+                                            "add",
+                                            "address",
+                                            "addresses",
+                                            "apiGroup",
+                                            "apiGroups",
+                                            "apiVersion",
+                                            "averageValue",
+                                            "cidr",
+                                            "claim",
+                                            "component",
+                                            "controller",
+                                            "cpu",
+                                            "drop",
+                                            "driver",
+                                            "effect",
+                                            "except",
+                                            "fieldPath",
+                                            "finalizers",
+                                            "fsType",
+                                            "group",
+                                            "holderIdentity",
+                                            "host",
+                                            "hostname",
+                                            "hostnames",
+                                            "hosts",
+                                            "image",
+                                            "ip",
+                                            "ipFamilies",
+                                            "key",
+                                            "kind",
+                                            "medium",
+                                            "memory",
+                                            "mode",
+                                            "name",
+                                            "names",
+                                            "namespace",
+                                            "node",
+                                            "nonResourceURLs",
+                                            "operations",
+                                            "operator",
+                                            "path",
+                                            "phase",
+                                            "plural",
+                                            "policyTypes",
+                                            "port",
+                                            "protocol",
+                                            "provisioner",
+                                            "qosClass",
+                                            "reason",
+                                            "reportingComponent",
+                                            "reportingController",
+                                            "reportingInstance",
+                                            "resource",
+                                            "resources",
+                                            "schedule",
+                                            "scheme",
+                                            "scope",
+                                            "server",
+                                            "service",
+                                            "singular",
+                                            "sizeLimit",
+                                            "state",
+                                            "status",
+                                            "strategy",
+                                            "time",
+                                            "timeZone",
+                                            "topologyKey",
+                                            "type",
+                                            "uid",
+                                            "verbs",
+                                            "version",
+                                            "volume",
+                                            "whenDeleted",
+                                            "whenScaled",
+                                            "whenUnsatisfiable"};
+constexpr std::string_view kKeptEndings[] = {
+    "Affinity", "At",    "CIDR",      "CIDRs",  "ID",          "IP",       "IPs",    "Mode",
+    "Name",     "Names", "Path",      "Policy", "Port",        "Protocol", "Ranges", "Revision",
+    "Surge",    "Time",  "Timestamp", "Type",   "Unavailable", "Version"};
+// These are kept with all that they contain.
+constexpr std::string_view kKeptMaps[] = {
+    "allocatable", "allocatedResources", "capacity",     "hard",     "labels",   "limits",
+    "matchLabels", "nodeInfo",           "nodeSelector", "requests", "selector", "used"};
+// Users choose the keys of these, so a key says nothing about its value.
+constexpr std::string_view kFreeMaps[] = {"annotations", "binaryData",      "config",  "data",
+                                          "extra",       "openAPIV3Schema", "options", "parameters",
+                                          "stringData",  "volumeAttributes"};
+// The warnings whose messages stay. Others, such as Unhealthy, may repeat what a container has printed.
+constexpr std::string_view kKeptWarnings[] = {"BackOff",
+                                              "BackoffLimitExceeded",
+                                              "DeadlineExceeded",
+                                              "DrainBlocked",
+                                              "ErrImageNeverPull",
+                                              "Evicted",
+                                              "EvictionThresholdMet",
+                                              "Failed",
+                                              "FailedAttachVolume",
+                                              "FailedBinding",
+                                              "FailedCreate",
+                                              "FailedCreatePodSandBox",
+                                              "FailedKillPod",
+                                              "FailedMount",
+                                              "FailedScheduling",
+                                              "FreeDiskSpaceFailed",
+                                              "InspectFailed",
+                                              "NetworkNotReady",
+                                              "NodeNotReady",
+                                              "PlanRefused",
+                                              "ProvisioningFailed",
+                                              "TrashEmptied",
+                                              "UnexpectedAdmissionError",
+                                              "UpgradeDelayed",
+                                              "VolumeDelete",
+                                              "VolumeResizeFailed"};
+constexpr std::string_view kKeptAnnotations[] = {
+    "deployment.kubernetes.io", "ingressclass.kubernetes.io", "meta.helm.sh",
+    "pv.kubernetes.io",         "storageclass.kubernetes.io", "volume.kubernetes.io"};
+
+bool is_among(std::string_view word, std::span<const std::string_view> words) {
+  return std::ranges::find(words, word) != words.end();
 }
 
-void redact_values(Json& object, std::string_view path) {
-  if (api::find(object, path) == nullptr) return;
-  api::JsonObject values = api::object(object, path);
-  for (auto& [key, value] : values) value = removed(value);
-  api::set(object, path, std::move(values));
+bool is_kept_text(std::string_view parent, std::string_view key) {
+  if (key == "message") return parent == "conditions" || parent == "waiting" || parent == "status";
+  if (key == "value") return parent == "path" || parent == "taints" || parent == "tolerations";
+  if (key == "values") return parent == "matchExpressions" || parent == "matchFields";
+  return is_among(key, kKeptFields) ||
+         std::ranges::any_of(kKeptEndings, [key](std::string_view end) { return key.ends_with(end); });
 }
 
-// Whether the next argument of a command is a secret, or a value of a Helm chart.
-bool is_flag_with_secret(const Json& argument) {
-  const std::string_view flag = argument.is_string() ? std::string_view(argument.get_string()) : "";
-  return flag.starts_with("--") && flag.find('=') == std::string_view::npos &&
-         (flag == "--set" || flag.starts_with("--set-") || is_secret_name(flag));
-}
-
-void redact(Json& value);
-
-void remove_leaves(Json& value) {
+void for_each_leaf(Json& value, void (*change)(Json&)) {
   if (value.is_object()) {
-    for (auto& member : value.get_object()) remove_leaves(member.value());
+    for (auto& member : value.get_object()) for_each_leaf(member.value(), change);
   } else if (value.is_array()) {
-    for (Json& each : value.get_array()) remove_leaves(each);
+    for (Json& each : value.get_array()) for_each_leaf(each, change);
   } else {
-    value = removed(value);
+    change(value);
   }
 }
 
-// Variables, and the headers of probes, hooks and HTTPRoutes, are lists of names and values.
-bool has_secret_values(std::string_view key) {
-  return key == "env" || key == "httpHeaders" || key == "headers" || key == "set" || key == "add";
+void remove_leaf(Json& value) {
+  if (value.is_number())
+    value = api::text("(a number removed)");
+  else if (value.is_string() && !value.get_string().empty())
+    value = api::text(fmt::format("({} characters removed)", value.get_string().size()));
 }
 
-void redact_member(std::string_view key, Json& value) {
-  if (has_secret_values(key) && value.is_array()) {
-    for (Json& variable : value.get_array()) {
-      if (const Json* text = api::find(variable, "value")) api::set(variable, "value", removed(*text));
-    }
-    redact(value);
-  } else if (value.is_object() && (key == "set" || key == "values" || key == "customRequestHeaders")) {
-    remove_leaves(value);  // of a Helm chart or a Middleware
-  } else if ((value.is_string() || value.is_number()) &&
-             (is_secret_name(key) || key == "valuesContent" || key == "chartContent")) {
-    value = removed(value);
-  } else {
-    redact(value);
-  }
+void keep_leaf(Json& value) {
+  if (value.is_string()) value = api::text(redact_text(std::string(value.get_string())));
 }
 
-void redact(Json& value) {
-  if (value.is_string()) {
-    value = api::text(redact_text(std::string(value.get_string())));
-  } else if (value.is_array()) {
-    bool secret = false;
-    for (Json& each : value.get_array()) {
-      const bool next_is_secret = is_flag_with_secret(each);
-      if (std::exchange(secret, next_is_secret)) each = removed(each);
-      redact(each);
-    }
+// The elements of a list count as values of the list's field.
+void redact_field(std::string_view parent, std::string_view key, Json& value) {
+  if (is_among(key, kFreeMaps)) {
+    for_each_leaf(value, remove_leaf);
+  } else if (is_among(key, kKeptMaps)) {
+    for_each_leaf(value, keep_leaf);
   } else if (value.is_object()) {
-    for (auto& [key, member] : value.get_object()) redact_member(key, member);
+    for (auto& member : value.get_object()) redact_field(key, member.key(), member.value());
+  } else if (value.is_array()) {
+    for (Json& each : value.get_array()) redact_field(parent, key, each);
+  } else if (value.is_string()) {
+    is_kept_text(parent, key) ? keep_leaf(value) : remove_leaf(value);
   }
+}
+
+// mk's annotations of a namespaced object may have commands; those of Nodes and volumes have states.
+bool is_kept_annotation(const api::Gvk& gvk, std::string_view key) {
+  const std::string_view domain = key.substr(0, key.find('/'));
+  if (domain == "mk.io" || domain.ends_with(".mk.io"))
+    return gvk.kind == "Node" || gvk.kind == "PersistentVolume";
+  return is_among(domain, kKeptAnnotations);
+}
+
+// Gives `redacted` the member at `path` of the original, without what looks like a secret.
+void restore(Json& redacted, const Json& original, std::string_view path) {
+  const Json* const found = api::find(original, path);
+  if (found == nullptr) return;
+  Json value = *found;
+  for_each_leaf(value, keep_leaf);
+  api::set(redacted, path, std::move(value));
+}
+
+// The controller of an unknown kind may quote anything in a message, so only the states remain.
+void redact_unknown_kind(Json& object) {
+  const api::JsonArray conditions = api::list(object, "status.conditions");
+  for (auto& member : object.get_object()) {
+    if (member.key() == "metadata" || member.key() == "kind" || member.key() == "apiVersion")
+      redact_field("", member.key(), member.value());
+    else
+      for_each_leaf(member.value(), remove_leaf);
+  }
+  api::JsonArray states;
+  for (const Json& each : conditions) {
+    Json& state = states.emplace_back(api::JsonObject());
+    for (const char* field : {"type", "status", "reason", "lastTransitionTime"}) restore(state, each, field);
+  }
+  if (!states.empty()) api::set(object, "status.conditions", std::move(states));
 }
 
 }  // namespace
@@ -124,15 +254,23 @@ std::string redact_text(std::string text) {
   return text;
 }
 
-void redact_object(Json& object) {
-  for (const char* path : {"data", "stringData", "binaryData"}) redact_values(object, path);
+void redact_object(const api::Gvk& gvk, Json& object) {
   api::erase(object, "metadata.managedFields");
-  if (api::find(object, "metadata.annotations") != nullptr) {
-    api::JsonObject annotations = api::object(object, "metadata.annotations");
-    annotations.erase("kubectl.kubernetes.io/last-applied-configuration");
-    api::set(object, "metadata.annotations", std::move(annotations));
+  const Json original = object;
+  if (is_known_kind(gvk))
+    redact_field("", "", object);
+  else
+    redact_unknown_kind(object);
+  const bool is_kept_event =
+      api::str(original, "type") == "Normal" || is_among(api::str(original, "reason"), kKeptWarnings);
+  if (gvk.kind == "Event" && is_known_kind(gvk) && is_kept_event)
+    for (const char* field : {"message", "note"}) restore(object, original, field);
+  for (const auto& each : api::object(original, "metadata.annotations")) {
+    if (!is_kept_annotation(gvk, each.key())) continue;
+    Json& kept = object.at("metadata").at("annotations").at(each.key());
+    kept = each.value();
+    keep_leaf(kept);
   }
-  redact(object);
 }
 
 }  // namespace mk::cmd

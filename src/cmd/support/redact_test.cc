@@ -6,20 +6,27 @@ using namespace mk;
 
 namespace {
 
-std::string redacted(const char* yaml) {
+std::string redacted(const char* yaml, const char* version = "v1", const char* kind = "Pod") {
   api::Json object = api::parse_yaml(yaml).value();
-  cmd::redact_object(object);
+  cmd::redact_object(api::parse_gvk(version, kind), object);
   return api::to_yaml(object);
 }
 
 constexpr const char* kPod = R"(
 metadata:
   name: a
-  annotations: {kubectl.kubernetes.io/last-applied-configuration: hunter2, note: kept}
+  annotations: {kubectl.kubernetes.io/last-applied-configuration: hunter2, note: hunter2}
+  labels: {app: kept}
 spec:
   containers:
   - args: [--level=3, --db-password=hunter2, "postgres://me:hunter2@db/shop"]
     env: [{name: PIN, value: hunter2}, {name: KEY, valueFrom: {secretKeyRef: {name: s, key: k}}}]
+    command: [redis-cli, -a, hunter2]
+    image: redis:7
+    fieldOfALaterRelease: hunter2
+status:
+  conditions: [{type: Ready, message: containers are not ready}]
+  containerStatuses: [{lastState: {terminated: {exitCode: 3, reason: Error, message: hunter2}}}]
 )";
 
 }  // namespace
@@ -31,28 +38,28 @@ TEST_CASE("Values of Secrets, ConfigMaps and variables are left out, their names
         "kind: ConfigMap\ndata:\n  app.conf: (9 characters removed)\n");
   const std::string pod = redacted(kPod);
   CHECK(pod.find("hunter2") == std::string::npos);
-  for (const char* kept : {"note: kept", "--level=3", "name: PIN", "secretKeyRef", "postgres://me:"})
+  for (const char* kept :
+       {"app: kept", "redis:7", "name: PIN", "secretKeyRef", "are not ready", "exitCode: 3"})
     CHECK(pod.find(kept) != std::string::npos);
 }
 
-TEST_CASE("Values of Helm charts and arguments after a secret's flag are left out", "[support]") {
-  for (const char* object :
-       {"spec: {valuesContent: 'pin: 4711', set: {pin: 4711, s3.id: '4711'}}",
-        "args: [--set-string, pin=4711, --db-password, '4711']", "spec: {password: 4711}"})
-    CHECK(redacted(object).find("4711") == std::string::npos);
+TEST_CASE("Of an unknown kind only the metadata, the structure and the states remain", "[support]") {
+  const std::string chart = redacted(
+      "{metadata: {name: shop}, spec: {name: '4711', set: {pin: 4711}, labels: {a: '4711'}}, status: "
+      "{conditions: [{type: Failed, message: '4711'}]}}",
+      "helm.cattle.io/v1", "HelmChart");
+  CHECK_THAT(chart, !Catch::Contains("4711") && Catch::Contains("name: shop") && Catch::Contains("pin:") &&
+                        Catch::Contains("type: Failed"));
 }
 
-TEST_CASE("Values of request headers and a chart's structured values are left out", "[support]") {
+TEST_CASE("Headers, free maps and the output of probes are left out", "[support]") {
   for (const char* object :
-       {"spec: {headers: {customRequestHeaders: {X-Pin: '4711'}}}",
-        "httpGet: {httpHeaders: [{name: X-Pin, value: '4711'}]}",
-        "requestHeaderModifier: {set: [{name: X-Pin, value: '4711'}], add: [{name: X-Pin, value: '4711'}]}",
-        "spec: {values: {X-Pin: {list: [4711, {a: '4711'}]}}}"}) {
-    CHECK(redacted(object).find("4711") == std::string::npos);
-    CHECK(redacted(object).find("X-Pin") != std::string::npos);
-  }
-  CHECK(redacted("{matchExpressions: [{values: [kept]}], capabilities: {add: [kept]}}").find("removed") ==
-        std::string::npos);
+       {"httpGet: {httpHeaders: [{name: X-Pin, value: '4711'}]}", "csi: {volumeAttributes: {name: '4711'}}",
+        "data: {userName: '4711'}", "metadata: {annotations: {mk.io/backup-command: '4711'}}"})
+    CHECK_THAT(redacted(object), !Catch::Contains("4711"));
+  CHECK_THAT(redacted("{reason: Unhealthy, message: '4711'}", "v1", "Event"), !Catch::Contains("4711"));
+  CHECK_THAT(redacted("{reason: FailedMount, message: no disk}", "v1", "Event"), Catch::Contains("no disk"));
+  CHECK_THAT(redacted("metadata: {annotations: {mk.io/a: kept}}", "v1", "Node"), Catch::Contains("kept"));
 }
 
 TEST_CASE("Texts lose what looks like a secret, and nothing else", "[support]") {

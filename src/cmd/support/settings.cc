@@ -10,7 +10,6 @@ namespace mk::cmd {
 namespace {
 
 constexpr const char* kRemoved = "(removed)";
-constexpr std::size_t kShortestSearchedSecret = 8;
 
 // A misspelled key has no effect, but its value is still a secret.
 std::string canonical_key(std::string key) {
@@ -41,24 +40,32 @@ SettingsRedactor::SettingsRedactor(const FlagSet& flags) : flags_(flags) {
 }
 
 std::string SettingsRedactor::config(const std::string& path, std::string_view bytes) {
-  return yaml(path, bytes,
-              [this](std::string key) { return flags_.is_secret(canonical_key(std::move(key))); });
+  return yaml(
+      path, bytes, [this](std::string key) { return flags_.is_secret(canonical_key(std::move(key))); },
+      [this](std::string key) { return flags_.look_up(canonical_key(std::move(key))) == nullptr; });
 }
 
 std::string SettingsRedactor::registries(const std::string& path, std::string_view bytes) {
-  return yaml(path, bytes, [](std::string key) {
-    key = canonical_key(std::move(key));
-    return key == "auth" || key == "password" || key.ends_with("token");
-  });
+  return yaml(
+      path, bytes,
+      [](std::string key) {
+        key = canonical_key(std::move(key));
+        return key == "auth" || key == "password" || key.ends_with("token");
+      },
+      [](const std::string& key) { return key != "mirrors" && key != "configs"; });
 }
 
-std::string SettingsRedactor::yaml(const std::string& path, std::string_view bytes,
-                                   const IsSecret& is_secret) {
+std::string SettingsRedactor::yaml(const std::string& path, std::string_view bytes, const IsSecret& is_secret,
+                                   const IsSecret& is_unknown) {
   const auto file = api::SettingsFile::parse(path, bytes);
   if (!file.ok()) return "# left out: " + file.error().message() + "\n";
   // Two passes, because an alias can repeat a secret under an earlier key.
   remember(file->root(), false, is_secret);
-  return api::to_yaml(without_seen(file->root()));
+  api::Json settings = without_seen(file->root());
+  if (settings.is_object())
+    for (auto& each : settings.get_object())
+      if (is_unknown(each.key())) each.value() = kRemoved;  // It may be a misspelled secret.
+  return api::to_yaml(settings);
 }
 
 void SettingsRedactor::remember(const api::Setting& setting, bool secret, const IsSecret& is_secret) {
@@ -121,13 +128,6 @@ std::string SettingsRedactor::variables(std::string_view bytes) {
     out += name + "=" + value + "\n";
   }
   return out;
-}
-
-std::string SettingsRedactor::remove_seen(std::string text) const {
-  // In reverse order a secret comes before the shorter ones that it begins with.
-  for (auto secret = seen_.rbegin(); secret != seen_.rend(); ++secret)
-    if (secret->size() >= kShortestSearchedSecret) text = replace_all(text, *secret, kRemoved);
-  return text;
 }
 
 }  // namespace mk::cmd

@@ -23,14 +23,14 @@ class SettingsRedactor {
   std::string arguments(std::string_view bytes);  // shell words
   std::string variables(std::string_view bytes);  // shell assignments
 
-  // Removes from any other text the secrets that were seen so far, except those so short that they could be
-  // ordinary words.
-  std::string remove_seen(std::string text) const;
+  // The secrets that were seen so far, which other texts may repeat.
+  const std::set<std::string>& seen() const { return seen_; }
 
  private:
   using IsSecret = std::function<bool(std::string key)>;
 
-  std::string yaml(const std::string& path, std::string_view bytes, const IsSecret& is_secret);
+  std::string yaml(const std::string& path, std::string_view bytes, const IsSecret& is_secret,
+                   const IsSecret& is_unknown);
   void remember(const api::Setting& setting, bool secret, const IsSecret& is_secret);
   api::Json without_seen(const api::Setting& setting) const;
   std::string remove(std::string secret);

@@ -9,7 +9,7 @@ using namespace mk;
 
 namespace {
 
-// It is too short for remove_seen(), so only the parsing can remove it.
+// It is too short for SecretSearch, so only the parsing can remove it.
 constexpr const char* kMarker = "Zq7x";
 
 bool leaks(const std::string& text) {
@@ -85,5 +85,6 @@ TEST_CASE("The support bundle keeps settings that are not secret", "[support]") 
       redactor.registries("r", "configs: {a: {auth: {auth: eA==, password: 'b c'}, tls: {ca_file: /ca}}}") ==
       "configs:\n  a:\n    auth:\n      auth: (removed)\n      password: (removed)\n    tls:\n      ca_file: "
       "/ca\n");
-  CHECK(redactor.remove_seen("abc signs with 0123456789.") == "abc signs with (removed).");
+  CHECK(redactor.seen().contains("0123456789"));
+  CHECK(redactor.config("c", "tokn: a") == "tokn: (removed)\n");
 }

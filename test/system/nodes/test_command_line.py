@@ -186,8 +186,9 @@ class Verbs(unittest.TestCase):
             text = re.sub(r"https://[\d.:]+", "https://%s:%d" % silent.getsockname(), Path(self.cluster.kubeconfig).read_text())
             flags = ["--config", "/dev/null", "--kubeconfig", self.file("silent.yaml", text)]
             interrupt_at(host, "saves a snapshot (", fixture.lab.mk, "snapshot", "save", *flags)
-            interrupt_at(host, "reading /api/v1 (", fixture.lab.mk, "support-bundle", bundle, *flags)
+            interrupt_at(host, "reading the Secrets (", fixture.lab.mk, "support-bundle", bundle, *flags)
         self.assertEqual(list(Path(host.folder).glob("bundle*")), [])
-        self.assertEqual(self.mk("support-bundle", bundle, *flags).stderr, "")
+        self.assertIn("no objects and no logs", self.mk("support-bundle", bundle, *flags).stderr)
         with tarfile.open(bundle) as opened:
             self.assertIn("problems.txt", opened.getnames())
+            self.assertNotIn("machine/mk.log", opened.getnames())

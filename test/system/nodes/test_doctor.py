@@ -190,13 +190,19 @@ class SupportBundle(unittest.TestCase):
         cluster.api.create(f"/api/v1/namespaces/{space}/secrets", secret)
         cluster.api.create(f"/api/v1/namespaces/{space}/configmaps",
                            {"metadata": {"name": "settings"}, "data": {"url": "http://me:hunter2@db"}})
+        with open(cluster.data + "/server/token", encoding="ascii") as opened:
+            token = opened.read().strip().rpartition(":")[2]
+        # Labels are collected, so only the search removes these values.
+        cluster.api.create(f"/api/v1/namespaces/{space}/configmaps",
+                           {"metadata": {"name": "labelled", "labels": {"a": "hunter2", "b": token[:63]}}})
         path = f"{cluster.host.folder}/bundle.tar.gz"
         config = f"{cluster.host.folder}/bundled.yaml"
         with open(config, "w", encoding="utf-16") as out:
             out.write(f"etcd-s3-secret-key: hunter2\ns3-bucket: shop\nprivate-registry: {config}.registries\n")
         with open(config + ".registries", "w", encoding="ascii") as out:
             out.write("configs: {registry.example: {auth: {auth: hunter2, password: 'two hunter2'}}}\n")
-        words = [fixture.lab.mk, "support-bundle", "--kubeconfig", cluster.kubeconfig, "--config", config, path]
+        words = [fixture.lab.mk, "support-bundle", "--kubeconfig", cluster.kubeconfig, "--config", config, "--data-dir", cluster.data,
+                 path]
         self.assertEqual(cluster.host.run(*words).stdout, path + "\n")
         self.assertEqual(os.stat(path).st_mode & 0o777, 0o600)
         with tarfile.open(path) as opened:
@@ -212,7 +218,7 @@ class SupportBundle(unittest.TestCase):
         with open(cluster.kubeconfig, encoding="ascii") as opened:
             key = re.search(r"client-key-data: (\S+)", opened.read()).group(1)
         for name, text in files.items():
-            for each in ("hunter2", encoded, key, "PRIVATE KEY"):
+            for each in ("hunter2", encoded, key, token[:63], "PRIVATE KEY"):
                 self.assertNotIn(each, text, name)
         again = cluster.host.run(*words, check=False)
         self.assertEqual(again.returncode, 1, "a file that is there is never written over")
