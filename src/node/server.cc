@@ -7,6 +7,7 @@
 #include "components.h"
 #include "controller_accounts.h"
 #include "controller_options.h"
+#include "enclosing_volumes.h"
 #include "first_start.h"
 #include "health/safe_mode.h"
 #include "health/server_reports.h"
@@ -480,6 +481,8 @@ rt::Task<Result<void>> ServerRole::start_maintenance() {
   if (!options_.join.empty()) tasks_.spawn("check --join", membership_->check_join_address());
   credentials_->start_renewal(*admin_, credentials_listener());
   MK_CO_TRY(apply_manifests(*admin_));
+  if (!options_.disable_agent)
+    tasks_.spawn("mark enclosing volumes", mark_enclosing_volumes(process_, options_, *admin_));
   tasks_.spawn("safe mode", safe_mode_.run([this] { leader_work_->begin_anew(); }));
   started_ = true;
   kLog.info("mk started", "kubeconfig", options_.write_kubeconfig);

@@ -114,6 +114,11 @@ std::string other_user_of(const api::Object& volume, const api::Object& node,
     return (std::filesystem::path(path) / "").lexically_normal().string();
   };
   const std::string own = normal(directory_of(volume));
+  if (const auto path = volume.annotation(kHoldsServerFiles); !path.empty())
+    return fmt::format("mk in {}", path);
+  if (const auto path = node.annotation(api::volume::kLocalPathFolder);
+      normal(path).starts_with(own) && !path.empty())
+    return fmt::format("mk in {}", path);
   for (const api::Object& other : others)
     if (other.name() != volume.name() && normal(directory_of(other)).starts_with(own) &&
         api::is_usable_on(other, node))

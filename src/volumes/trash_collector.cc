@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <mutex>
 #include <thread>
 
@@ -40,6 +41,24 @@ void await_freed_space(const std::string& path, const DiskSpace& before, std::in
     if (attempt == 0) ::syncfs(disk.get());
     std::this_thread::sleep_for(std::chrono::milliseconds(100));
   }
+}
+
+// What the loss of an entry costs its owner, the least first.
+enum class Worth { kUnwanted, kHasBetterCopy, kMayBeOnlyCopy };
+
+Worth worth_of(const TrashEntry& entry) {
+  if (entry.retention == 0 || is_scratch_data(entry)) return Worth::kUnwanted;
+  if (entry.reason == TrashReason::kMoved || entry.is_outdated) return Worth::kHasBetterCopy;
+  return Worth::kMayBeOnlyCopy;
+}
+
+// The ids in the order in which the entries give way: by their worth, and then by their age.
+std::vector<std::pair<Worth, std::string>> giving_way(const std::vector<TrashDirectory>& directories) {
+  std::vector<std::pair<Worth, std::string>> out;
+  for (const TrashDirectory& directory : directories)
+    for (const std::string& id : directory.ids()) out.emplace_back(worth_of(directory.read(id)), id);
+  std::ranges::sort(out);
+  return out;
 }
 
 void pass_within(TrashCollector::Outcome& outcome, std::int64_t seconds) {
@@ -112,11 +131,13 @@ Result<Trash::Freed> Trash::free_up(const std::string& path, std::int64_t bytes,
   };
   if (is_enough()) return out;
   std::optional<Error> failure;
-  for (const TrashEntry& entry : list(disk)) {
+  const auto order = giving_way(directories(disk));
+  for (const auto& [worth, id] : order) {
     if (is_enough()) break;
-    if (!entry.holder.empty()) continue;
-    const auto directory = directory_of(entry.id, disk);
+    const auto directory = directory_of(id, disk);
     if (!directory.ok()) continue;
+    const TrashEntry entry = directory->read(id);
+    if (!entry.holder.empty()) continue;
     if (const auto erased = TrashEraser::erase(*directory, entry.id, "its disk needs the room");
         !erased.ok()) {
       failure = erased.error();

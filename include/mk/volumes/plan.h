@@ -25,7 +25,10 @@ std::vector<api::Object> sharing_a_pod(const api::Object& volume, const std::vec
 std::string why_unfit(const api::Object& pod, const api::Object& node,
                       const std::vector<api::Object>& neighbours);
 
-// Names another volume, or a pod with a hostPath, whose path on the node is the volume's directory or
+// Annotation of a PersistentVolume: a directory of the server on its node that lies in the volume's.
+inline constexpr std::string_view kHoldsServerFiles = "mk.io/holds-server-files";
+
+// Names mk, another volume, or a pod with a hostPath, whose path on the node is the volume's directory or
 // lies in it; "" if there is none. Paths are compared as text.
 std::string other_user_of(const api::Object& volume, const api::Object& node,
                           const std::vector<api::Object>& others, const std::vector<api::Object>& pods);

@@ -51,6 +51,7 @@ LocalPathProvisioner::LocalPathProvisioner(Context& context_)
                        return after && ours(after) ? Keys{after.key()} : Keys();
                      })),
       classes_(cache(kClasses)),
+      pods_(cache(api::resources::kPods)),
       nodes_(watch(api::resources::kNodes, [this](const Object& before, const Object& after) {
         Keys keys;
         if (!before || (after && api::is_ready_node(after) == api::is_ready_node(before))) return keys;
@@ -59,6 +60,7 @@ LocalPathProvisioner::LocalPathProvisioner(Context& context_)
         return keys;
       })) {
   context().informers.indexed(kVolumes, kVolumesByNode, node_of_volume);
+  context().informers.indexed(api::resources::kPods, kByNode, node_index);
 }
 
 rt::Task<Result<void>> LocalPathProvisioner::reconcile(api::Key key) {
@@ -180,10 +182,11 @@ rt::Task<Result<void>> LocalPathProvisioner::reclaim(Object volume) {
   // A claim is often deleted only to get its pod going on another node. The data may still be wanted, and the
   // unreachable node has the only copy.
   if (released && deletes && holder && !api::is_ready_node(holder)) co_return co_await retain(volume, true);
-  // The trash would take the data of a volume that lies within this one.
+  // The trash would take the files of a volume, a hostPath or a server that lie within this volume.
   if (const std::string other =
           released && deletes && holder
-              ? volumes::other_user_of(volume, holder, std::vector<Object>(volumes_.all()), {})
+              ? volumes::other_user_of(volume, holder, std::vector<Object>(volumes_.all()),
+                                       pods_.by_index(kByNode, node))
               : "";
       !other.empty()) {
     event(volume, "Warning", "VolumeDelete",

@@ -28,6 +28,7 @@ class LocalPathProvisioner : public Controller {
   client::Informer& claims_;
   client::Informer& volumes_;
   client::Informer& classes_;
+  client::Informer& pods_;
   client::Informer& nodes_;
 };
 

@@ -40,6 +40,19 @@ Error missing_directory(const std::string& path) {
       fmt::format("path \"{}\" does not exist; mount its disk or create the directory on the node", path));
 }
 
+// Returns the repository of restic, or the directory of mk's state, that `path` lies in, or "".
+std::string enclosing_store(const std::string& path, const std::string& agent_directory) {
+  const std::filesystem::path agent(real_path(agent_directory));
+  const std::string server = real_path(std::filesystem::path(agent_directory).parent_path() / "server");
+  for (std::filesystem::path above(real_path(path)); above.has_relative_path();) {
+    above = above.parent_path();
+    const bool is_repository =
+        file_exists(above / "config") && file_exists(above / "keys") && file_exists(above / "snapshots");
+    if (is_repository || above == agent || above == server) return above;
+  }
+  return "";
+}
+
 }  // namespace
 
 volumes::Trash trash_of(const KubeletOptions& options) {
@@ -59,6 +72,7 @@ std::optional<std::int64_t> volume_quota_of(const api::Object& volume) {
 LocalDirectory::LocalDirectory(const KubeletOptions& options, const api::Object& volume)
     : trash_(trash_of(options)),
       object_(volume.bytes()),
+      agent_directory_(options.data_dir),
       records_(options.data_dir + kLocalPathRecords),
       volume_(path_component(volume.name())),
       node_folder_(options.local_path_folder),
@@ -209,6 +223,12 @@ bool LocalDirectory::is_missing() const {
 }
 
 Result<UniqueFd> LocalDirectory::prepare_replacement() const {
+  if (const std::string store = is_provisioned_ ? "" : enclosing_store(path_, agent_directory_);
+      !store.empty())
+    return Error(Reason::kInvalid,
+                 fmt::format("path \"{}\" is a part of {}, so it cannot be replaced; restore "
+                             "the claim under another name",
+                             path_, store));
   MK_ASSIGN(UniqueFd parent, open_parent(is_provisioned_));
   if (quota_) MK_TRY(blame_quota(check_project_quotas(parent.get())));
   struct stat own {

@@ -65,7 +65,7 @@ class LocalDirectory {
 
   volumes::Trash trash_;
   SharedBytes object_;
-  std::string records_, volume_, node_folder_, base_, path_, name_, reported_;
+  std::string agent_directory_, records_, volume_, node_folder_, base_, path_, name_, reported_;
   std::optional<std::int64_t> quota_;  // in bytes
   bool is_provisioned_;                // by local-path
   // Outside the data directory, the node's folder may be missing because its disk is not mounted. Only a new

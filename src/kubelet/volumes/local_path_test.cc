@@ -241,3 +241,17 @@ TEST_CASE("no volume adopts or removes the trash") {
   CHECK(disks.volume("w", base + "/.mk-trash").remove(volumes::TrashReason::kDeleted).ok());
   CHECK(file_exists(entry));
 }
+
+TEST_CASE("a volume inside a backup repository or mk's state is not replaced") {
+  const Disks disks;
+  for (const char* name : {"/site/config", "/site/keys", "/site/snapshots"})
+    REQUIRE(make_dirs(disks.second + name).ok());
+  const auto can_replace = [&disks](const std::string& path) {
+    REQUIRE(make_dirs(path).ok());
+    return disks.volume("v", path).prepare_replacement().ok();
+  };
+  CHECK_FALSE(can_replace(disks.second + "/site/data/00"));
+  CHECK_FALSE(can_replace(disks.dir.path() + "/server/db/log"));
+  CHECK_FALSE(can_replace(disks.dir.path() + "/agent/images"));
+  CHECK(can_replace(disks.second + "/photos"));
+}

@@ -108,6 +108,9 @@ class Storage(OnStorageCluster):
         self.assertIsNotNone(self.bound("p-data"))
         self.remove_pod("p")
         eventually(lambda: self.folder(self.agent.host, self.agent.data) == [], 60, "the directory removed")
+        trash = f"{self.agent.data}/storage/.mk-trash"
+        eventually(lambda: "p-data" not in self.agent.host.run("sh", "-c", f"cat {trash}/*.json", check=False).stdout, 30,
+                   "the end of its entry in the trash")
 
     def test_a_second_pod_waits_for_a_claim_of_one_pod_also_after_a_restart(self):
         self.api.create(self.core + "/persistentvolumeclaims", claim("c", accessModes=["ReadWriteOncePod"]))

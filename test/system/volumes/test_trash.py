@@ -38,6 +38,26 @@ class TrashCase(BackupCase):
 
 
 class Trash(TrashCase):
+    def test_a_deleted_claim_takes_no_snapshots_and_no_host_path_along(self):
+        cluster = self.cluster().start().with_node()
+        for name in ("nas", "scans"):
+            self.run_app(cluster, name, cluster.host.name)
+        volumes = {name: self.volume(cluster, name)["metadata"]["name"] for name in ("nas", "scans")}
+        paths = {name: self.path(cluster, name) for name in volumes}
+        cluster.api.create("/api/v1/namespaces/default/pods", fixture.pod("scanner", ["sleep", "600"], spec={
+            "nodeName": cluster.host.name, "volumes": [{"name": "v", "hostPath": {"path": f"{paths['scans']}/in"}}]}))
+        cluster.stop()
+        cluster.flags += ["--snapshot-dir", f"{paths['nas']}/snapshots"]
+        cluster.start()
+        eventually(lambda: self.volume(cluster, "nas")["metadata"]["annotations"]["mk.io/holds-server-files"], 30, "the mark")
+        for name in volumes:
+            cluster.api.delete("/apis/apps/v1/namespaces/default/deployments/" + name)
+            cluster.api.delete(CLAIMS.format("default") + "/" + name)
+        for name, volume in volumes.items():
+            eventually(lambda volume=volume: cluster.api.get(f"{VOLUMES}/{volume}")["spec"]["persistentVolumeReclaimPolicy"]
+                       == "Retain", 60, "the retained volume")
+            self.assertTrue(paths[name].is_dir())
+
     def test_deleted_data_stays_out_of_reach_until_an_administrator_purges_it(self):
         cluster = self.cluster().start().with_node()
         agent = self.agent(cluster)
