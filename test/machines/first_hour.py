@@ -23,7 +23,8 @@ from lab import GUESTBOOK, INSTALL, ROOT, Story, enter_namespaces, install, make
 from machine import Machine
 
 LEFT = r"""
-left=$(ls -d /var/lib/mk/agent /var/lib/mk/server/db /var/lib/mk/server/token /etc/mk /run/mk /var/log/pods /var/log/containers /var/lib/kubelet 2> /dev/null
+left=$(ls -d /var/lib/mk/agent /var/lib/mk/server/db /var/lib/mk/server/token 2> /dev/null
+  ls -d /etc/mk /run/mk /var/log/pods /var/log/containers /var/lib/kubelet 2> /dev/null
   ls -d /usr/local/bin/mk* /usr/local/lib/mk /usr/bin/mk /usr/lib/mk 2> /dev/null; find /etc -name mk -o -name mk.service
   ip -o link | grep -o ' mk[^:@]*'; /root/iptables-save | grep -i 'mk-'; grep -E '/(var/lib|run)/mk' /proc/mounts
   find /sys/fs/cgroup -name 'kubepods*'; pgrep -a mk)

@@ -426,7 +426,8 @@ class Package(Release):
     def test_a_purge_deletes_only_the_files_of_mk_in_another_data_directory(self):
         self.install(MK_DATA_DIR="/my disk")
         self.host.run("sh", "-c", f"cp -r {self.root}/. /mnt/root/")
-        self.inside("mkdir -p '/my disk/server' && touch '/my disk/server/server-id' '/my disk/photos' && mount -t proc proc /proc")
+        self.inside("mkdir -p '/my disk/server' && touch '/my disk/server/server-id' '/my disk/photos' && "
+                    "mount -t proc proc /proc")
         self.assertIn("state stays in /my disk and", self.inside("/usr/local/bin/mk-uninstall.sh"))
         left = self.inside("/usr/local/bin/mk-uninstall.sh --purge > /dev/null && ls '/my disk' && "
                            "find /etc -name mk -o -name 'mk*.service'")

@@ -201,8 +201,8 @@ class SupportBundle(unittest.TestCase):
             out.write(f"etcd-s3-secret-key: hunter2\ns3-bucket: shop\nprivate-registry: {config}.registries\n")
         with open(config + ".registries", "w", encoding="ascii") as out:
             out.write("configs: {registry.example: {auth: {auth: hunter2, password: 'two hunter2'}}}\n")
-        words = [fixture.lab.mk, "support-bundle", "--kubeconfig", cluster.kubeconfig, "--config", config, "--data-dir", cluster.data,
-                 path]
+        words = [fixture.lab.mk, "support-bundle", "--kubeconfig", cluster.kubeconfig, "--config", config,
+                 "--data-dir", cluster.data, path]
         self.assertEqual(cluster.host.run(*words).stdout, path + "\n")
         self.assertEqual(os.stat(path).st_mode & 0o777, 0o600)
         with tarfile.open(path) as opened:
