@@ -97,8 +97,8 @@ TEST_CASE("a finding quotes no hook's output, also from a backup of an earlier r
   CHECK_THAT(findings_of(*Entry::from_json(entry->to_json())).at(0).what, Catch::EndsWith("exit code 3"));
 }
 
-TEST_CASE("a finding advises deleting a node only if the server could not reach it") {
+TEST_CASE("a finding advises removing a node only if the server could not reach it") {
   const Entry images{.node = "till", .error = "the password file is missing"};
-  CHECK_THAT(findings_of({}, {images}).at(0).what, !Catch::Contains("delete node"));
-  CHECK_THAT(findings_of({}, {images}, {"till"}).at(0).what, Catch::Contains("delete node till"));
+  CHECK_THAT(findings_of({}, {images}).at(0).what, !Catch::Contains("node remove"));
+  CHECK_THAT(findings_of({}, {images}, {"till"}).at(0).what, Catch::Contains("mk node remove till --lost"));
 }

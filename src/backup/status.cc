@@ -228,7 +228,7 @@ Status::Problems Status::problems(api::Seconds started, api::Seconds now) const 
       finding.advice = Advice::decision({hand_over}, "if this machine is the successor");
     else if (unreached.contains(entry.node))
       finding.what += fmt::format(
-          ". If that machine is lost, `mk kubectl delete node {0}; mk backup restore --node {0}` places its "
+          ". If that machine is lost, `mk node remove {0} --lost; mk backup restore --node {0}` places its "
           "data on another",
           shell_word(entry.node));
     add(entry.subject(), std::move(finding));

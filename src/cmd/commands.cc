@@ -126,7 +126,7 @@ const std::vector<Command> kCommands{
      {{"now", "makes a backup", kTextOrJson},
       {"list", "lists the backups of all destinations, with their state", kTextOrJson},
       {"check", "reads all backups back", kTextOrJson},
-      {"password", "prints the password that a restore on a new machine needs", kTextOrJson},
+      {"password", "prints the password that a restore on a new machine needs, on a server", kTextOrJson},
       {"delete NUMBER", "deletes a backup", kTextOrJson},
       {"cancel", "cancels the running backup or check, and the jobs that wait", kTextOrJson},
       {"accept-loss", "ends the reports of backups that are missing or cannot be repaired", kTextOrJson},
@@ -181,8 +181,9 @@ const std::vector<Command> kCommands{
      {{"check", "shows when this server's certificates expire; exit code 1 if one has expired", kTextOrJson,
        kThisNode},
       {"rotate", "renews the certificates at the next start of mk", kText, kThisNode},
-      {"rotate-ca", "creates new CAs in the running cluster; the earlier CAs stay trusted"},
-      {"retire-ca", "stops trusting the earlier CAs and the client CA of a migrated k3s"},
+      {"rotate-ca", "creates new CAs and a new backup password; the earlier CAs stay trusted"},
+      {"retire-ca",
+       "stops trusting the earlier CAs, also those of k3s, and revokes all kubeconfigs and bootstrap tokens"},
       {"rotate-service-account-key [RS256|ES256]",
        "signs service account tokens with a new key; earlier tokens stay valid"},
       {"retire-service-account-keys", "makes the tokens of all earlier keys invalid"}},
@@ -251,9 +252,10 @@ const std::vector<Command> kCommands{
      support_bundle,
      {{"[FILE]", "collects diagnostic data in FILE (mk-support.tar.gz)"}},
      {"kubeconfig", "context", "data-dir", "config"},
-     "The archive contains all API objects, and this machine's system, network, settings and mk's log. "
-     "Values of Secrets, ConfigMaps and environment variables are left out, and texts that look like "
-     "secrets. Logs of pods are not included. Review the archive before you share it."},
+     "The archive contains the structure, names and states of all API objects, and this machine's system, "
+     "network, settings and mk's log. Commands, variables, most annotations and the output of containers are "
+     "left out. The rest is searched for the values of the cluster's Secrets and for this machine's keys; if "
+     "those cannot be read, the archive has no objects and no logs. Review the archive before you share it."},
     {"cleanup",
      "with mk stopped: kill this node's pods and release their resources",
      cleanup,

@@ -120,7 +120,7 @@ rt::Task<Result<api::Json>> AuthorityKeeper::operate(apiserver::OperationCall ca
     co_return Error(Reason::kConflict, "there is no earlier CA to retire");
   if (retire && has_witness)
     co_return Error(Reason::kConflict,
-                    "a witness cannot renew its certificate; remove it with `mk members remove`, "
+                    "a witness cannot renew its certificate; remove it with `mk node remove`, "
                     "retire the earlier CAs, and join it again");
   MK_CO_TRY(co_await replace(retire));
   co_return api::Json(api::JsonObject());
