@@ -5,6 +5,7 @@
 #include <cstdio>
 
 #include "image_push.h"
+#include "image_workloads.h"
 #include "json_output.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
@@ -232,7 +233,9 @@ void remove_pushed_names(const KubeconfigChoice& kubeconfig, const std::vector<r
           !(reference.ok() && reference->digest.empty() && runtime::is_pushed_as(image, *reference)))
         continue;
       is_pushed = true;
-      if (const auto removed = remove_pushed_image(kubeconfig, image); removed.ok())
+      auto removed = check_no_workload_names(kubeconfig, image);
+      if (removed.ok()) removed = remove_pushed_image(kubeconfig, image);
+      if (removed.ok())
         out.removed(info_of(image));
       else
         out.fail("cannot remove " + image.image + ": " + removed.error().message());

@@ -1,0 +1,12 @@
+#pragma once
+
+#include "admin.h"
+#include "mk/runtime/pushed_images.h"
+
+namespace mk::cmd {
+
+// Without its pushed image, a workload's next pod would ask a registry, where a stranger may own the name.
+// kConflict: a workload names the image, even if it has no pod at present.
+Result<void> check_no_workload_names(const KubeconfigChoice& kubeconfig, const runtime::PushedImage& image);
+
+}  // namespace mk::cmd
