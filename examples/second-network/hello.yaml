@@ -1,9 +1,16 @@
 # A pod with its own address on the LAN, which answers multicast DNS queries for hello.local.
 # It needs Multus and its DHCP daemon. See docs/second-network.md.
+# Multus shares the networks of the namespace "default" with all others, so this one has its own.
+apiVersion: v1
+kind: Namespace
+metadata:
+  name: lan
+---
 apiVersion: k8s.cni.cncf.io/v1
 kind: NetworkAttachmentDefinition
 metadata:
   name: lan
+  namespace: lan
 spec:
   # Without "master", macvlan uses the interface of the node's default route.
   config: '{"cniVersion": "1.0.0", "name": "lan", "type": "macvlan", "ipam": {"type": "dhcp"}}'
@@ -12,6 +19,7 @@ apiVersion: v1
 kind: Pod
 metadata:
   name: hello
+  namespace: lan
   labels: {app: hello}
   annotations:
     k8s.v1.cni.cncf.io/networks: lan

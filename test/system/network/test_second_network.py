@@ -47,7 +47,7 @@ def example_image(path: str) -> str:
     for pattern in ("*.py", "encodings/*.py", "collections/*.py"):
         for file in glob.glob(f"{library}/{pattern}"):
             layer.file(file, os.path.realpath(file))
-    name = list(yaml.safe_load_all(EXAMPLE.read_text()))[1]["spec"]["containers"][0]["image"]
+    name = list(yaml.safe_load_all(EXAMPLE.read_text()))[2]["spec"]["containers"][0]["image"]
     write_tarball(path, [Image(name, [layer], {"Env": ["PATH=/usr/bin:/bin"]})])
     return path
 
@@ -82,7 +82,7 @@ class WithInstaller(unittest.TestCase):
         eventually(lambda: self.cluster.api.request("GET", f"{CORE}/pods/{name}").status == 404, 40, f"pod {name} gone")
 
     def events(self, name: str) -> str:
-        found = self.cluster.api.get(f"{CORE}/events?fieldSelector=involvedObject.name%3D{name}")["items"]
+        found = self.cluster.api.get(f"/api/v1/events?fieldSelector=involvedObject.name%3D{name}")["items"]
         return "\n".join(f"{each['reason']}: {each['message']}" for each in found)
 
     def wait_event(self, name: str, pattern: str) -> None:
@@ -274,7 +274,7 @@ class SecondNetwork(WithInstaller):
             "cniVersion": "1.0.0", "name": "all", "type": "multiplexer",
             "capabilities": {"io.kubernetes.cri.pod-annotations": True},
             "delegate": json.loads(self.offers(configuration)[0].read_text()),
-            "second": json.loads(next(yaml.safe_load_all(EXAMPLE.read_text()))["spec"]["config"])}))
+            "second": json.loads(list(yaml.safe_load_all(EXAMPLE.read_text()))[1]["spec"]["config"])}))
         self.file(configuration + "/new").rename(self.file(configuration + "/00-multus.conf"))
 
     def lan_address(self, name: str) -> str:
@@ -293,6 +293,7 @@ class SecondNetwork(WithInstaller):
 
         _, chart = yaml.safe_load_all(page_blocks("second-network.md", "yaml")[0])
         values = yaml.safe_load(chart["spec"]["valuesContent"])["config"]["cni_conf"]
+        self.assertIs(values["namespaceIsolation"], True)
         self.start_installer(values["confDir"])
         self.cluster.mk_kubectl("apply", "-f", str(EXAMPLE))
         self.wait_event("hello", "NetworkNotReady: .*asks for a second network")
@@ -302,7 +303,7 @@ class SecondNetwork(WithInstaller):
         address = discover(self.cluster.host)
         self.assertRegex(said, rf"net1 +inet {address}/24")
         self.assertIn(address + " ", self.leases.read_text())
-        self.remove("hello")
+        self.cluster.mk_kubectl("-n", "lan", "delete", "pod", "hello")
         eventually(lambda: address + " " not in self.leases.read_text(), 20, "the release of the lease")
 
         self.lan_address("early")
