@@ -32,11 +32,6 @@ void ObjectReview::see_settings(const K3sObject& object) {
   if (api::find(object.json, "metadata.annotations") != nullptr)
     for (const compat::K3sUse& each : compat::k3s_uses_without_effect(api::Object(object.json)))
       if (each.input->component.empty()) remarks_.notes.push_back(title + ": " + each.message());
-  // k3s stores this default, so it cannot be told from the owner's choice.
-  if (object.resource.group == "helm.cattle.io" && object.text("spec.failurePolicy") == "reinstall")
-    remarks_.notes.push_back(title +
-                             ": with its failurePolicy reinstall, a failed upgrade deletes the chart's "
-                             "claims; remove that field to keep them");
 }
 
 void ObjectReview::see_converted(const K3sObject& object) {

@@ -67,11 +67,17 @@ TEST_CASE("the structured values of Traefik's chart are reviewed like valuesCont
   CHECK_THAT(k3s.losses(), Catch::Contains("--acme-file") && Catch::Contains("Secret kube-system/absent"));
 }
 
-TEST_CASE("a chart that a failed upgrade would uninstall is named") {
+TEST_CASE("no chart keeps the policy by which a failed upgrade uninstalls it") {
   Datastore k3s;
   k3s.add("helm.cattle.io/v1", "HelmChart", "wiki", "spec: {failurePolicy: reinstall}");
-  CHECK_THAT(join(migration::read_cluster(k3s, {})->remarks.notes, "\n"),
-             Catch::Contains("wiki: with its failurePolicy reinstall"));
+  k3s.add("helm.cattle.io/v1", "HelmChartConfig", "wiki", "spec: {failurePolicy: reinstall}");
+  k3s.add("helm.cattle.io/v1", "HelmChart", "shop", "spec: {failurePolicy: abort}");
+  const auto cluster = migration::read_cluster(k3s, {}).value();
+  CHECK_THAT(join(cluster.remarks.notes, "\n"),
+             Catch::Contains("wiki: its failurePolicy reinstall is removed"));
+  std::string stored;
+  for (const auto& each : cluster.changes) stored += each.value.view();
+  CHECK_THAT(stored, Catch::Contains("abort") && !Catch::Contains("reinstall"));
 }
 
 TEST_CASE("a Middleware from the values of Traefik's chart is converted") {

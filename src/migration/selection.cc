@@ -209,6 +209,15 @@ void Selection::adopt_release(K3sObject& chart) {
   api::set(chart.json, "metadata.annotations", std::move(annotations));
 }
 
+// k3s stores this default, so it cannot be told from the owner's choice.
+void Selection::drop_reinstall(K3sObject& object) {
+  if (object.text("spec.failurePolicy") != "reinstall") return;
+  api::erase(object.json, "spec.failurePolicy");
+  notes_.push_back(object.title() +
+                   ": its failurePolicy reinstall is removed, because a failed upgrade would delete the "
+                   "chart's claims");
+}
+
 std::string Selection::component_of(const K3sObject& object) const {
   const std::string& component = gone_.at(id_of(object));
   return component == kUnnamed ? "" : component;
@@ -219,13 +228,13 @@ bool Selection::take(K3sObject& object) {
   if (const auto kept = kept_.find(id_of(object)); kept != kept_.end())
     keep_without_component(object, kept->second);
   if (object.is("helmcharts.helm.cattle.io")) adopt_release(object);
+  if (object.resource.group == "helm.cattle.io") drop_reinstall(object);
   change_for_mk(object, balanced_.contains(object.ns() + "/" + object.name()));
   return true;
 }
 
 std::vector<std::string> Selection::idle() const {
-  std::vector<std::string> out;
-  out.reserve(kept_names_.size());
+  std::vector<std::string> out = notes_;
   for (const auto& name : kept_names_)
     out.push_back(name + ": it is kept with its data; delete it when you no longer need it");
   return out;

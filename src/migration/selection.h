@@ -27,7 +27,7 @@ class Selection {
   const std::set<std::string>& components() const { return components_; }
   // Names that the API's certificate had, by which kubeconfigs may reach it.
   const std::set<std::string>& served_names() const { return served_names_; }
-  // What goes on to be there and does nothing in mk, with what to do.
+  // What goes on to be there and does nothing in mk, with what to do, and the changes to know of.
   std::vector<std::string> idle() const;
 
  private:
@@ -45,6 +45,7 @@ class Selection {
 
   std::string packaged_as(const K3sObject& object) const;
   void adopt_release(K3sObject& chart);
+  void drop_reinstall(K3sObject& object);
 
   bool keep_traefik_;
   std::vector<Seen> seen_;
@@ -54,6 +55,7 @@ class Selection {
   std::map<std::string, std::string> kept_;  // the component of each object that outlives it, by id
   std::vector<std::string> kept_names_;      // the same for the plan
   std::set<std::string> balanced_;           // Services whose addresses k3s' load balancer gave
+  std::vector<std::string> notes_;
   std::set<std::string> components_, served_names_;
   std::set<std::string> succeeded_jobs_;
   std::map<std::string, std::int64_t> config_generations_;  // of HelmChartConfigs
