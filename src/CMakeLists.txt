@@ -26,7 +26,6 @@ add_subdirectory(podnetwork)
 add_subdirectory(proxy)
 add_subdirectory(networkpolicy)
 add_subdirectory(dns)
-add_subdirectory(gateway)
 add_subdirectory(kubectl)
 add_subdirectory(console)
 add_subdirectory(upgrade)
@@ -34,6 +33,7 @@ add_subdirectory(mirror)
 add_subdirectory(alerts)
 # floor 5
 add_subdirectory(runtime)
+add_subdirectory(gateway)
 # floor 6
 add_subdirectory(kubelet)
 # floor 7

@@ -1,4 +1,4 @@
-mk_room(gateway FLOOR 4 USES base rt api pki net client LINK mk_re2
+mk_room(gateway FLOOR 5 USES base rt api pki net client dns LINK mk_re2
   BY_PATH
   # The Gateway API
   gateway.cc gateway_api steps/cors.cc table/changes.cc

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <set>
 
-#include "acme/lego.h"
 #include "ingress/ingress_hosts.h"
 #include "ingress/ingresses.h"
 #include "mk/api/pods.h"
@@ -15,7 +14,7 @@
 namespace mk::gateway {
 namespace {
 
-constexpr auto kSourcesTime = std::chrono::seconds(10), kLegoPoll = std::chrono::seconds(10);
+constexpr auto kSourcesTime = std::chrono::seconds(10);
 constexpr auto kWarningsAgain = std::chrono::minutes(30);  // events last an hour
 const api::Gvr kCrds{"apiextensions.k8s.io", "v1", "customresourcedefinitions"};
 const api::Gvr kMaps{"", "v1", "configmaps"};
@@ -185,11 +184,10 @@ Environment IngressSources::environment(const api::Objects& classes, const Clust
   out.resolve = [this](const std::string& host) { return lookups_.addresses(host); };
   out.acme_certificates = sources_.at("Secret").informer->all();
   out.dns_failures = issuer_.dns_failures();
-  if (out.settings.acme.dns.is_on() && options_.orders_certificates && !has_lego()) {
+  if (const std::string problem = issuer_.provider_problem();
+      !problem.empty() && out.settings.acme.dns.is_on())
     findings.push_back({out.settings.dns_source, Diagnostic::Kind::kBroken,
-                        kNeedsLego + ("; install it on " + options_.node_name), kCertificateFailed});
-    if (!std::exchange(awaits_lego_, true)) group_.spawn("await lego", await_lego());
-  }
+                        "On " + options_.node_name + ": " + problem, kCertificateFailed});
   if (out.settings.acme.is_on())
     out.acme_challenge = lookups_.get(api::resources::kSecrets, {kSystemNamespace, kChallengeSecret});
   return out;
@@ -240,12 +238,6 @@ void IngressSources::rest(const api::Objects& classes) {
   lookups_.drop_unused();
   reporter_.replace(FindingReporter::Source::kTable, routes_of_unknown_classes(classes));
   issuer_.want({}, {});
-}
-
-rt::Task<> IngressSources::await_lego() {
-  while (!has_lego()) co_await clock_.sleep_for(kLegoPoll);
-  awaits_lego_ = false;
-  changed_();
 }
 
 rt::Task<> IngressSources::repeat_warnings() {

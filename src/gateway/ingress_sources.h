@@ -57,7 +57,6 @@ class IngressSources {
   bool knows_sources() const;
   rt::Task<> await_sources();
   std::vector<Diagnostic> routes_of_unknown_classes(const api::Objects& classes) const;
-  rt::Task<> await_lego();
   rt::Task<> repeat_warnings();
   Environment environment(const api::Objects& classes, const ClusterFacts& facts,
                           std::vector<Diagnostic>& findings);
@@ -69,7 +68,7 @@ class IngressSources {
   const GatewayOptions& options_;
   const std::function<void()> changed_;
   std::map<std::string, Source> sources_;  // by kind
-  bool is_prepared_ = false, awaits_lego_ = false;
+  bool is_prepared_ = false;
   Lookups lookups_;
   client::EventRecorder recorder_;
   AcmeIssuer issuer_;

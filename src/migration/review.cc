@@ -4,6 +4,7 @@
 #include "mk/compat/longhorn.h"
 #include "mk/controller/adopted_chart.h"
 #include "mk/dns/review.h"
+#include "mk/gateway/dns_provider.h"
 #include "mk/gateway/review.h"
 
 namespace mk::migration {
@@ -108,6 +109,12 @@ void ObjectReview::report_gateway(Remarks& out) const {
     (finding.kind == gateway::Diagnostic::Kind::kRefused ? out.losses : out.notes)
         .push_back(std::string(finding.about.kind()) + " " + finding.about.key().str() + ": " +
                    finding.message);
+  // The imported certificates would hide until their renewal that no further one can be ordered.
+  if (const auto trial = gateway::try_dns_provider(for_gateway_)) {
+    using Verdict = gateway::ProviderTrial::Verdict;
+    const bool is_loss = trial->verdict == Verdict::kNoProvider || trial->verdict == Verdict::kFailed;
+    (is_loss ? out.losses : out.notes).push_back("Certificates by DNS-01: " + trial->message);
+  }
   if (inherited_class()) out.notes.emplace_back("IngressClass mk: it is the default class, as traefik was");
   // Traefik serves an Ingress without a class, whichever class is the default.
   if (!traefik_default_since_ && !ingress_classes_.empty())

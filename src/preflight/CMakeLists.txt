@@ -1,1 +1,1 @@
-mk_room(preflight FLOOR 8 SMALL USES base rt api netlink firewall restic mirror podnetwork runtime instance)
+mk_room(preflight FLOOR 8 SMALL USES base rt api pki net netlink client firewall restic mirror podnetwork runtime gateway instance)

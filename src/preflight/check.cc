@@ -6,6 +6,7 @@
 #include <cerrno>
 #include <cstdio>
 
+#include "dns_provider.h"
 #include "firewalls.h"
 #include "kernel.h"
 #include "machine.h"
@@ -96,6 +97,7 @@ class Check : public instance::OneOff {
     }
     tell(check_ports(options_));
     if (!options_.witness) tell(check_restic(options_));
+    if (!options_.witness) tell(co_await check_dns_provider(process_, options_));
     if (!options_.witness && check_privileges().empty()) tell(check_drbd(options_));
     if (!options_.witness) tell(check_room(options_.data_dir));
     tell(

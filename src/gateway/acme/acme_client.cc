@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "acme/lego.h"
 #include "mk/base/hash.h"
 #include "mk/base/strings.h"
 #include "mk/net/http_proxy.h"
@@ -175,17 +174,23 @@ rt::Task<Result<void>> AcmeClient::open_account() {
   co_return ok();
 }
 
-rt::Task<Result<pki::KeyPair>> AcmeClient::order_by_dns(std::string host) {
+rt::Task<Result<pki::KeyPair>> AcmeClient::order_by_dns(std::string host, LegoOrder::Job job) {
   MK_CO_TRY(co_await open_account());
+  // lego would sleep through a rate limit, and keep the lock from all other hosts. Let's Encrypt gives lego
+  // this same order, so it counts once.
+  MK_CO_TRY(co_await new_order(host, ""));
   pki::KeyPair out("", pki::make_private_key());
   pki::CertificateRequest request;
   request.dns_names = {host};
-  LegoOrder order{settings_.server, settings_.ca_pem, pki::sec1_pem(key_), "", settings_.dns};
-  order.dns.variables["LEGO_DISABLE_CNAME_SUPPORT"] = settings_.dns.is_delegated(host) ? "false" : "true";
+  LegoOrder order{job, host, settings_.server, settings_.ca_pem, pki::sec1_pem(key_), "", settings_.dns};
   MK_CO_ASSIGN(order.request_pem, pki::make_csr(out.key_pem, request));
-  auto chain = co_await order_with_lego(loop_, std::move(order));
-  if (!chain.ok()) retry_after_ = lego_retry_after(chain.error().message(), clock_.now());
-  MK_CO_ASSIGN(out.certificate_pem, std::move(chain));
+  LegoReply reply = co_await ask_lego(loop_, std::move(order));
+  if (reply.kind != LegoReply::Kind::kDone) {
+    retry_after_ = lego_retry_after(reply.text, clock_.now());
+    found_name_in_use_ = reply.kind == LegoReply::Kind::kNameInUse;
+    co_return invalid(explain_lego_reply(reply, settings_.dns.provider));
+  }
+  out.certificate_pem = std::move(reply.text);
   const auto info = pki::parse_certificate(out.certificate_pem);
   if (!info.ok() || info->dns_names != request.dns_names || !pki::key_matches(out))
     co_return invalid("lego returned no certificate for the requested name and key");

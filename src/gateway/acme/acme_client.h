@@ -3,6 +3,7 @@
 #include <functional>
 #include <string>
 
+#include "acme/lego.h"
 #include "cluster/settings.h"
 #include "mk/net/client.h"
 
@@ -28,11 +29,13 @@ class AcmeClient {
   // `replaces` is the pki::renewal_id() of the host's present certificate, or "".
   rt::Task<Result<pki::KeyPair>> order(std::string host, std::string replaces, Publish publish);
   // The same by the challenge DNS-01, which lego answers. `host` may be a wildcard.
-  rt::Task<Result<pki::KeyPair>> order_by_dns(std::string host);
+  rt::Task<Result<pki::KeyPair>> order_by_dns(std::string host, LegoOrder::Job job);
   // The time within the suggested window depends only on `id`, so all servers choose the same.
   rt::Task<Result<RenewalAdvice>> advice(std::string id);
   // The Retry-After of the response that failed the order, if it gave seconds.
   std::chrono::seconds retry_after() const { return retry_after_; }
+  // Whether order_by_dns() failed only because of LegoReply::Kind::kNameInUse.
+  bool found_name_in_use() const { return found_name_in_use_; }
 
  private:
   rt::Task<Result<void>> read_directory();
@@ -52,6 +55,7 @@ class AcmeClient {
   std::string nonce_, account_url_;
   int status_ = 0;  // of the last response
   std::chrono::seconds retry_after_{0};
+  bool found_name_in_use_ = false;
 };
 
 }  // namespace mk::gateway

@@ -1,6 +1,5 @@
 #include "acme/acme_issuer.h"
 
-#include "acme/lego.h"
 #include "mk/api/any_object.h"
 #include "mk/api/editors/corev1.h"
 #include "mk/api/resource.h"
@@ -22,7 +21,8 @@ constexpr auto kDnsOrderTime = std::chrono::minutes(30), kLockRenewal = std::chr
 constexpr auto kSpreadTime = std::chrono::seconds(2);  // for the gateways of all servers to learn of a change
 constexpr auto kReleaseTime = std::chrono::seconds(2), kQueryTime = std::chrono::seconds(30);
 constexpr auto kQueryRetry = std::chrono::hours(1);
-constexpr auto kLockedPause = std::chrono::seconds(10);
+constexpr auto kLockedPause = std::chrono::seconds(10), kLegoPoll = std::chrono::seconds(10);
+constexpr auto kTrialRetry = std::chrono::hours(1), kAttemptMemory = std::chrono::hours(1);
 // After a success, in case the new certificate is due at once, and after a failure of the API. A longer pause
 // is checked this often, so that deleting its Secret ends it.
 constexpr rt::Duration kUsualPause = std::chrono::minutes(5);
@@ -46,10 +46,6 @@ api::Object certificate_secret(const std::string& host, const pki::KeyPair& pair
   out.metadata().labels()["mk.io/acme"].set("certificate");
   out.metadata().annotations()[kAcmeServerAnnotation].set(server);
   return out.finish();
-}
-
-rt::Task<> order_by_dns(AcmeClient& acme, std::string host, Result<pki::KeyPair>& out) {
-  out = co_await acme.order_by_dns(std::move(host));
 }
 
 }  // namespace
@@ -130,10 +126,40 @@ rt::Task<> AcmeIssuer::news() {
   while (!changed_) co_await wake_.wait();
 }
 
+std::string AcmeIssuer::provider_problem() const {
+  using Verdict = ProviderTrial::Verdict;
+  const Verdict verdict = trial_.result.verdict;
+  return verdict == Verdict::kUsable || verdict == Verdict::kUndecided ? "" : trial_.result.message;
+}
+
+// The trial does not wait for an order, because the first one may be due only months after a migration.
+rt::Task<> AcmeIssuer::update_trial() {
+  const bool is_wanted = settings_.dns.is_on() && settings_.dns.is_usable;
+  Trial next{settings_.dns, is_wanted ? lego_identity() : "", {}};
+  if (next.settings == trial_.settings && next.lego == trial_.lego && clock_.mono() < trial_.again) co_return;
+  if (is_wanted) next.result = co_await try_provider(loop_, clock_, next.settings);
+  if (next.result.verdict != ProviderTrial::Verdict::kUsable) next.again = clock_.mono() + kTrialRetry;
+  if (next.lego != trial_.lego) pauses_.clear();
+  const std::string before = provider_problem();
+  trial_ = std::move(next);
+  if (provider_problem() != before) failures_changed_();
+}
+
+// An answer at the challenge's name may be that of another ACME client, so the first attempt leaves it alone.
+// An answer that a later attempt finds is this server's own, or has outlasted its validation.
+LegoOrder::Job AcmeIssuer::lego_job(const std::string& host) const {
+  const auto last = dns_attempts_.find(std::string(challenge_domain(host)));
+  const bool follows_attempt = last != dns_attempts_.end() && clock_.mono() - last->second < kAttemptMemory;
+  return follows_attempt ? LegoOrder::Job::kOrderReplacingAnswers : LegoOrder::Job::kOrder;
+}
+
 rt::Task<> AcmeIssuer::run() {
   for (;;) {
     changed_ = false;
+    co_await update_trial();
+    if (changed_) continue;
     rt::Duration wait = std::chrono::hours(1);  // the wall clock may jump
+    if (!provider_problem().empty()) wait = kLegoPoll;
     const std::string host = next_host(wait);
     if (host.empty()) {
       if (std::string id = next_query(wait); !id.empty()) {
@@ -163,6 +189,13 @@ void AcmeIssuer::report(const AcmeHost& wanted, const std::string& host, const O
     recorder_.warning(about, "CertificatesDelayed",
                       "This namespace has ordered " + std::to_string(OrderLimit::kOrdersMax) +
                           " new certificates within an hour, so further orders wait");
+  } else if (outcome.kind == Outcome::Kind::kNameInUse) {
+    recorder_.normal(about, "CertificatesDelayed",
+                     "The order for " + host +
+                         " waits for five minutes, because another ACME client may be "
+                         "answering a challenge for that name");
+  } else if (outcome.kind == Outcome::Kind::kNoProvider) {
+    kLog.warn("cannot obtain a certificate", "host", host, "error", outcome.error);
   } else if (outcome.kind == Outcome::Kind::kFailed) {
     kLog.warn("cannot obtain a certificate", "host", host, "error", outcome.error);
     std::string message = "No certificate for " + host + ": " + outcome.error + ". The next attempt is in " +
@@ -183,9 +216,13 @@ std::optional<AcmeIssuer::Outcome> AcmeIssuer::obstacle(const std::string& host,
   const auto wanted = hosts_.find(host);
   if (wanted == hosts_.end() || renewal_time(wanted->second) > now)
     return Outcome{Outcome::Kind::kPostponed, kLockedPause};
-  // Both have a finding. Another server may have lego.
-  if (wanted->second.uses_dns && (!settings_.dns.is_usable || !has_lego()))
-    return Outcome{Outcome::Kind::kPostponed, settings_.dns.is_usable ? kLockedPause : kUsualPause};
+  // These have a finding, and pause no other server, which may have a better lego.
+  if (wanted->second.uses_dns) {
+    if (!settings_.dns.is_usable) return Outcome{Outcome::Kind::kPostponed, kUsualPause};
+    const auto verdict = trial_.result.verdict;
+    if (verdict == ProviderTrial::Verdict::kNoLego || verdict == ProviderTrial::Verdict::kNoProvider)
+      return Outcome{Outcome::Kind::kNoProvider, kUsualPause, trial_.result.message};
+  }
   if (const auto left = pacing.pauses.left(host, now); left.count() > 0)
     return Outcome{Outcome::Kind::kPaused, left};
   const auto left = pacing.limit.left(std::string(wanted->second.about.ns()));
@@ -220,15 +257,25 @@ rt::Task<Result<AcmeIssuer::Outcome>> AcmeIssuer::issue_locked(std::string host,
   MK_CO_ASSIGN(Pacing pacing, co_await read_pacing());
   if (auto postponed = obstacle(host, pacing)) co_return std::move(*postponed);
   if (hosts_.at(host).renew_at == 0) pacing.limit.count(std::string(hosts_.at(host).about.ns()));
-  std::chrono::seconds retry_after{0};
-  const auto limit = hosts_.at(host).uses_dns ? kDnsOrderTime : kOrderTime;
-  const auto ordered = co_await rt::with_timeout(clock_, limit, order(host, std::move(lock), retry_after));
+  Setback setback;
+  const bool uses_dns = hosts_.at(host).uses_dns;
+  const auto limit = uses_dns ? kDnsOrderTime : kOrderTime;
+  const auto ordered = co_await rt::with_timeout(clock_, limit, order(host, std::move(lock), setback));
+  std::erase_if(dns_attempts_,
+                [this](const auto& each) { return clock_.mono() - each.second > kAttemptMemory; });
+  if (uses_dns) dns_attempts_[std::string(challenge_domain(host))] = clock_.mono();
+  if (setback.is_name_in_use) {
+    // The name's other host, a wildcard or its domain, must wait as well.
+    const std::string domain(challenge_domain(host));
+    for (const std::string& each : {domain, "*." + domain}) pauses_[each] = clock_.mono() + kUsualPause;
+    co_return Outcome{Outcome::Kind::kNameInUse, kUsualPause};
+  }
   const std::int64_t now = rt::unix_seconds(clock_.now());
   Outcome out{Outcome::Kind::kIssued, kUsualPause};
   if (ordered && ordered->ok()) {
     pacing.pauses.succeed(host);
   } else {
-    out = {Outcome::Kind::kFailed, pacing.pauses.fail(host, now, retry_after),
+    out = {Outcome::Kind::kFailed, pacing.pauses.fail(host, now, setback.retry_after),
            ordered ? ordered->error().message()
                    : "the order took longer than " + std::to_string(limit.count()) + " minutes"};
   }
@@ -314,8 +361,7 @@ rt::Task<Result<void>> AcmeIssuer::publish(std::string host, api::Object lock, s
   co_return ok();
 }
 
-rt::Task<Result<void>> AcmeIssuer::order(std::string host, api::Object lock,
-                                         std::chrono::seconds& retry_after) {
+rt::Task<Result<void>> AcmeIssuer::order(std::string host, api::Object lock, Setback& setback) {
   MK_CO_ASSIGN(std::string key, co_await account_key());
   const std::string server = settings_.server;
   std::string replaces = hosts_.contains(host) ? hosts_.at(host).renewal_id : "";
@@ -325,11 +371,11 @@ rt::Task<Result<void>> AcmeIssuer::order(std::string host, api::Object lock,
   };
   Result<pki::KeyPair> pair = invalid("the order has lost its lock");
   if (hosts_.contains(host) && hosts_.at(host).uses_dns) {
-    co_await rt::race(order_by_dns(acme, host, pair), keep_lock(lock));
+    co_await rt::race(rt::store_into(acme.order_by_dns(host, lego_job(host)), pair), keep_lock(lock));
   } else {
     pair = co_await acme.order(host, std::move(replaces), std::move(tell));
   }
-  retry_after = acme.retry_after();
+  setback = {acme.retry_after(), acme.found_name_in_use()};
   MK_CO_TRY(pair);
   co_return co_await store(certificate_secret(host, *pair, server));
 }

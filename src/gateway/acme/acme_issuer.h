@@ -6,6 +6,7 @@
 #include "acme/acme_client.h"
 #include "acme/order_limit.h"
 #include "acme/order_pauses.h"
+#include "acme/provider_trial.h"
 #include "ingress/translation.h"
 #include "mk/client/event_recorder.h"
 #include "mk/rt/event.h"
@@ -22,7 +23,7 @@ inline constexpr const char* kChallengeSecret = "mk-acme-challenge";
 // Obtains and renews a certificate for each wanted host, and stores it in a Secret.
 class AcmeIssuer {
  public:
-  // `failures_changed` is called after a change of dns_failures().
+  // `failures_changed` is called after a change of dns_failures() or provider_problem().
   AcmeIssuer(rt::Loop& loop, rt::Clock& clock, client::Client& client, client::EventRecorder& recorder,
              std::function<void()> failures_changed)
       : loop_(loop),
@@ -34,12 +35,14 @@ class AcmeIssuer {
   void want(const AcmeSettings& settings, std::map<std::string, AcmeHost> hosts);
   void serves_challenge(std::string host) { served_challenge_ = std::move(host); }  // of the present table
   const std::map<std::string, std::string>& dns_failures() const { return dns_failures_; }  // by host
+  // Why this server's lego cannot use the DNS provider; "" if nothing is known against it.
+  std::string provider_problem() const;
   rt::Task<> run();
   rt::Task<> release_lock();  // call this after run() was cancelled, so that no server waits for its expiry
 
  private:
   struct Outcome {
-    enum class Kind { kIssued, kFailed, kPostponed, kPaused, kBeyondLimit };
+    enum class Kind { kIssued, kFailed, kPostponed, kPaused, kBeyondLimit, kNoProvider, kNameInUse };
     Kind kind;
     rt::Duration pause;  // until this server looks at the host again
     std::string error = {};
@@ -54,7 +57,20 @@ class AcmeIssuer {
     std::int64_t renew_at = INT64_MAX;
     rt::MonoTime next_query = {};
   };
+  struct Trial {
+    DnsChallenge settings;
+    std::string lego;  // its lego_identity()
+    ProviderTrial result;
+    rt::MonoTime again = rt::MonoTime::max();
+  };
+  // What a failed order tells beside its error.
+  struct Setback {
+    std::chrono::seconds retry_after{0};
+    bool is_name_in_use = false;
+  };
 
+  rt::Task<> update_trial();
+  LegoOrder::Job lego_job(const std::string& host) const;
   std::int64_t renewal_time(const AcmeHost& host) const;
   std::string next_host(rt::Duration& wait) const;
   std::string next_query(rt::Duration& wait) const;
@@ -64,7 +80,7 @@ class AcmeIssuer {
   rt::Task<> news();
   rt::Task<Result<Outcome>> issue(std::string host);
   rt::Task<Result<Outcome>> issue_locked(std::string host, api::Object lock);
-  rt::Task<Result<void>> order(std::string host, api::Object lock, std::chrono::seconds& retry_after);
+  rt::Task<Result<void>> order(std::string host, api::Object lock, Setback& setback);
   rt::Task<> keep_lock(api::Object lock);
   rt::Task<Result<Pacing>> read_pacing();
   rt::Task<Result<void>> store(api::Object secret);
@@ -83,6 +99,8 @@ class AcmeIssuer {
   std::map<std::string, AcmeHost> hosts_;
   std::map<std::string, rt::MonoTime> pauses_;  // their ends; OrderPauses has those of all servers
   std::map<std::string, Advice> advice_;        // by the renewal_id of a host
+  Trial trial_;
+  std::map<std::string, rt::MonoTime> dns_attempts_;  // the end of the last one, by challenge_domain()
   api::Object held_lock_;
   std::string served_challenge_;
   bool changed_ = false;

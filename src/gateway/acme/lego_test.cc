@@ -41,6 +41,19 @@ TEST_CASE("lego's last words have no value of a variable") {
     CHECK_THAT(words("0123456789abcdef" + std::string(size, '.')), !Catch::Contains("ef"));
 }
 
+TEST_CASE("mk recognizes the lines of lego 4.9, 4.35 and 5 on which it acts") {
+  for (const char* line :
+       {"2027/01/05 11:00:00 [INFO] [a.example] acme: Checking DNS record propagation using [:53]",
+        "2027/01/05 11:00:00 [INFO] [a.example] acme: Checking DNS record propagation. [nameservers=]",
+        R"(time=2027-01-05T11:00:00.0Z level=INFO msg="dns01: waiting for record propagation")"})
+    CHECK(classify_lego_line(line) == LegoLine::kRecordWritten);
+  CHECK(classify_lego_line(
+            "[WARN] retry: acme: error: 429 :: urn:ietf:params:acme:error:rateLimited :: many") ==
+        LegoLine::kRateLimited);
+  CHECK(classify_lego_line("unrecognized DNS provider: cloudflare") == LegoLine::kNoProvider);
+  CHECK(classify_lego_line("[INFO] [a.example] acme: Preparing to solve DNS-01") == LegoLine::kOther);
+}
+
 TEST_CASE("a rate limit in lego's message pauses the name") {
   const rt::WallTime now = rt::parse_time("2027-01-05T11:00:00Z").value();
   const std::string limited = "acme: error: 429 :: urn:ietf:params:acme:error:rateLimited :: too many";

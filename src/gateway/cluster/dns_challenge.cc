@@ -44,8 +44,12 @@ Result<void> read_secret_variables(const api::Object& secret, const std::string&
 
 }  // namespace
 
+std::string_view challenge_domain(std::string_view host) {
+  return host.substr(host.starts_with("*.") ? 2 : 0);
+}
+
 bool DnsChallenge::is_delegated(std::string_view name) const {
-  const std::string domain(name.substr(name.starts_with("*.") ? 2 : 0));
+  const std::string domain(challenge_domain(name));
   return delegated.contains(domain) || delegated.contains("*." + domain);
 }
 

@@ -13,6 +13,12 @@ namespace mk::gateway {
 
 inline constexpr const char* kNeedsLego =
     "The challenge DNS-01 needs the program lego, 4.9 or later, on each server";
+inline constexpr const char* kCompleteLego =
+    "The build at https://github.com/go-acme/lego/releases has all providers; install it as "
+    "/usr/local/bin/lego";
+
+// A wildcard and its domain share one challenge.
+std::string_view challenge_domain(std::string_view host);
 
 struct DnsChallenge {
   std::string provider;                          // lego's code; "": the challenge is off
@@ -22,15 +28,14 @@ struct DnsChallenge {
   bool checks_propagation = true;
   bool is_usable = true;          // false: a finding says why, and lego does not run
   std::set<std::string> domains;  // are ordered whether or not a route names them
-  // lego replaces the TXT records at the target of a CNAME, which may be a wildcard or a tenant's. So it
-  // follows one only for these names.
+  // A CNAME may be a wildcard or a tenant's, so lego follows one only for these names.
   std::set<std::string> delegated;
   // Whether the namespaces that are not trusted get no other names by DNS-01.
   bool limits_tenants = false;
   std::set<std::string> other_resolvers;  // Traefik's certificate resolvers without this challenge
 
   bool is_on() const { return !provider.empty(); }
-  bool is_delegated(std::string_view name) const;  // A wildcard and its domain share one challenge.
+  bool is_delegated(std::string_view name) const;
   std::string text() const;  // for a digest of the settings; it contains the credentials
   bool operator==(const DnsChallenge&) const = default;
 };

@@ -39,8 +39,8 @@ std::vector<Diagnostic> review(const std::vector<api::Object>& objects) {
                     getter("HelmChartConfig")({kSystemNamespace, "traefik"}), world.secret, out, defaults);
   if (environment.settings.acme.dns.is_on())
     out.push_back({environment.settings.dns_source, Diagnostic::Kind::kIgnored,
-                   kNeedsLego + std::string(". Unlike in Traefik, a CNAME at _acme-challenge is followed "
-                                            "only for the names in acme-dns-delegated")});
+                   "Unlike in Traefik, a CNAME at _acme-challenge is followed only for the names in "
+                   "acme-dns-delegated"});
   const api::Objects classes(std::vector{ingress_class(true, false)});
   std::vector<api::Object> ingresses;
   for (const api::Object& each : objects)

@@ -9,6 +9,7 @@ import subprocess
 import threading
 import time
 
+from lab import programs
 from lab.connect_proxy import relay_tunnel
 from lab.gateway import certificate_secret
 from lab.laboratory import Laboratory
@@ -100,9 +101,9 @@ class Pacing(OnOwnGateway):
             cls.addClassCleanup(server.shutdown)
         cls.addClassCleanup(cls.authority.release.set)
 
-    def use(self, server):
+    def use(self, server, **more):
         self.settings(acme_email="ops@shop.example", acme_ca=self.ca,
-                      acme_server=f"https://{server}.example:{self.authority.server_address[1]}/dir")
+                      acme_server=f"https://{server}.example:{self.authority.server_address[1]}/dir", **more)
 
     def wants_certificate(self, name):
         self.ingress(name, tls=[{"hosts": [name + ".example"]}])
@@ -144,6 +145,17 @@ class Pacing(OnOwnGateway):
         self.wants_certificate("revoked")
         self.sees_event("revoked", "CertificateFailed", "429", seconds=90)
         self.assertEqual(self.orders("revoked")[-2:], [RENEWAL_ID, None])
+
+    def test_a_rate_limit_of_dns_01_pauses_only_its_name(self):
+        """A current lego would sleep for the whole time, so mk must meet the limit before it."""
+        programs.need("lego")
+        self.api.create(SECRETS, {"metadata": {"name": "dns"}, "stringData": {"RFC2136_NAMESERVER": "127.0.0.1"}})
+        self.addCleanup(self.api.delete, "/api/v1/namespaces/kube-system/configmaps/mk-gateway")
+        self.use("direct", acme_dns_provider="rfc2136", acme_dns_secret="dns", acme_dns_domains="*.first.example")
+        self.wants_certificate("second")
+        self.sees_event("mk-gateway", "CertificateFailed", "first.example: .*429.*next attempt is in 1440 minutes",
+                        namespace="kube-system", seconds=90)
+        eventually(lambda: self.orders("second"), 60, "the next order")
 
     def test_a_stop_releases_the_lock_and_retry_after_outlasts_it(self):
         self.use("direct")

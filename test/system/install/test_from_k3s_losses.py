@@ -15,7 +15,7 @@ from pathlib import Path
 from k3s import SERVER_PASSWORD, openssl, read_bytes
 from k3s.donor import definition, of_addon, of_chart
 from k3s.machine import Machine
-from lab import fixture
+from lab import fixture, programs
 from lab.cluster import Cluster
 from lab.dns01 import CREDENTIALS, SERVER, Authority
 from lab.fixture import deployment, pod
@@ -274,10 +274,18 @@ class Migrations(unittest.TestCase):
         self.k3s.write("/srv/traefik/acme.json", "")
         self.put("v1", "PersistentVolume", "acme", namespace="", spec={
             "local": {"path": "/srv/traefik"}, "claimRef": {"namespace": "kube-system", "name": "traefik"}})
-        self.assertIn("DNS-01 needs the program lego", self.take().stdout)
+        self.assertIn("lego has the provider rfc2136", self.take().stdout)
         self.cluster.agent = True
         address = self.cluster.start().host.address
         eventually(lambda: fetch(address, "https://nas.home.example/", tls=authority.trusting), 90, "the wildcard")
+
+    def test_a_dns_provider_that_lego_lacks_is_a_loss(self):
+        programs.need("lego")
+        self.put_chart("traefik", of_addon("traefik"))
+        self.put("helm.cattle.io/v1", "HelmChartConfig", "traefik", spec={"valuesContent": json.dumps({
+            "additionalArguments": ["--certificatesresolvers.le.acme.dnschallenge.provider=cloudflare"]})})
+        self.assertRegex(self.take(check=False).stdout,
+                         "(?s)--accept-losses\n.*lacks the provider cloudflare.*github.com/go-acme/lego/releases")
 
     def test_an_installed_chart_runs_no_job_until_it_changes(self):
         self.put_chart("wiki")

@@ -32,16 +32,21 @@ class Authority:
         files = {
             "hosts": "127.0.0.1 localhost pebble.example ns.home.example\n",
             "resolv.conf": "nameserver 127.0.0.1\n",
-            "home.zone": ZONE + 'ns A 127.0.0.1\n@ TXT "v=spf1 -all"\n*.wild CNAME home.example.\n',
+            "home.zone": ZONE + 'ns A 127.0.0.1\n@ TXT "v=spf1 -all"\n*.wild CNAME home.example.\n'
+                                '_acme-challenge.noted TXT "a note"\n*.spf TXT "v=spf1 -all"\nkey TXT "v=DKIM1"\n',
+            "cloud.zone": ZONE,
             "root.zone": ZONE + "ns.home.example. A 127.0.0.1\n",  # so recursion, which follows a CNAME, ends here
             "shop.zone": ZONE + "_acme-challenge CNAME shop.delegated.home.example.\n"
-                                "_acme-challenge.blog CNAME home.example.\n",
+                                "_acme-challenge.blog CNAME home.example.\n"
+                                "_acme-challenge.apex CNAME shop.wild.home.example.\n"
+                                "_acme-challenge.mail CNAME key.home.example.\n",
             "named.conf": f"""
                 options {{ directory "{folder}"; pid-file none; session-keyfile none; notify no;
                            dnssec-validation no; listen-on {{ 127.0.0.1; }}; listen-on-v6 {{ none; }}; }};
                 controls {{ }};
                 key acme {{ algorithm hmac-sha256; secret "{TSIG_SECRET}"; }};
                 zone home.example {{ type primary; file "home.zone"; update-policy {{ grant acme zonesub TXT; }}; }};
+                zone cloud.example {{ type primary; file "cloud.zone"; allow-update {{ 127.0.0.1; }}; }};
                 zone . {{ type primary; file "root.zone"; }};
                 zone shop.example {{ type primary; file "shop.zone"; }};""",
             "pebble.json": json.dumps({"pebble": {
@@ -60,5 +65,5 @@ class Authority:
         root = eventually(lambda: fetch(host.address, "https://pebble.example/roots/0", ports=(0, 15000)).body, 60, "Pebble")
         self.trusting = ssl.create_default_context(cadata=root.decode())
 
-    def orders(self):
-        return self.log.read_text(encoding="utf-8").count("Added order")
+    def validations(self):
+        return self.log.read_text(encoding="utf-8").count("set VALID by completed challenge")
