@@ -20,7 +20,7 @@ EXCEPTIONS = {
     ("mirror/drbd.cc", "unlink"): 4,  # marks and the helper script
     ("mirror/saved_blocks.cc", "unlink"): 1,  # saved blocks that no resynchronization has replaced
     ("kubelet/backup/pause.cc", "unlink"): 2,  # the record of a pause
-    ("kubelet/backup/salvage.cc", "unlinkat"): 1,  # the damaged files of a download
+    ("kubelet/backup/salvage.cc", "unlinkat"): 2,  # the damaged files and the further links of a download
     ("kubelet/volumes/atomic_writer.cc", "unlinkat"): 1,  # a link among the files that come from the API
     ("kubelet/volumes/local_directory.cc", "unlink"): 1,  # the record of a directory
     ("kubelet/volumes/nested_mounts.cc", "unlinkat"): 1,  # a link in the place of a mount point in a pod's files
