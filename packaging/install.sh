@@ -96,12 +96,19 @@ architecture() {
   esac
 }
 
+# wget_file URL FILE: wget has no option against a redirect from https:// to http://, so its headers are read.
+wget_file() {
+  headers=$(wget -q -S -O "$2" "$1" 2>&1) || return 1
+  case "$1" in https://*) ;; *) return 0 ;; esac
+  ! echo "$headers" | grep -Ei '^ *location: *(http|ftp):' >&2 || fail "$1 redirects to an address without TLS"
+}
+
 # download NAME FILE
 download() {
   case "$URL" in https://*) redirects="=https" ;; *) redirects="=http,https" ;; esac
   case "$URL" in
     /*) cp "$URL/$1" "$2" ;;
-    *) if has curl; then curl -fsSL --proto-redir "$redirects" -o "$2" "$URL/$1"; else wget -q -O "$2" "$URL/$1"; fi ;;
+    *) if has curl; then curl -fsSL --proto-redir "$redirects" -o "$2" "$URL/$1"; else wget_file "$URL/$1" "$2"; fi ;;
   esac || fail "cannot get $URL/$1; INSTALL_MK_URL names another URL, or a folder with the files of a release"
 }
 

@@ -114,7 +114,11 @@ rt::Task<Result<void>> update_destination(const Run& run, std::string address) {
   if (saved.empty() || !has_backups)
     co_return write_file(digest_path(options, address), present.digest, 0600);
   MK_CO_ASSIGN(Ledger ledger, co_await open_ledger(run, address));
-  co_return ledger.listing.repositories.empty() ? ok() : co_await save_credentials(run, ledger);
+  if (ledger.manifests.empty()) co_return ok();
+  // A restored site without a schedule is a trial, whose removals must not reach the original's record.
+  const bool is_trial =
+      options.backup_schedule_cron.empty() && ledger.manifests.back().cluster != run.server.files.cluster_id;
+  co_return is_trial ? ok() : co_await save_credentials(run, ledger);
 }
 
 }  // namespace

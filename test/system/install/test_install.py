@@ -281,6 +281,23 @@ class Install(Release):
         self.assertRegex(refused.stderr, 'Protocol "http" (not supported or )?disabled')
         self.assertFalse(os.path.exists(self.root + "/usr/local/bin/mk"))
 
+        # This machine has wget, and no curl.
+        tools = self.release + "/tools"
+        os.mkdir(tools)
+        for path in glob.glob("/usr/bin/*"):
+            if path != "/usr/bin/curl":
+                os.symlink(path, f"{tools}/{os.path.basename(path)}")
+        refused = self.install(check=False, INSTALL_MK_URL=front.url, PATH=tools,
+                               WGETRC=self.write_wgetrc(front.certificate))
+        self.assertIn("redirects to an address without TLS", refused.stderr)
+        self.assertFalse(os.path.exists(self.root + "/usr/local/bin/mk"))
+        self.install(PATH=tools)
+
+    def write_wgetrc(self, certificate):
+        with open(self.release + "/wgetrc", "w", encoding="ascii") as out:
+            out.write(f"ca_certificate = {certificate}\n")
+        return out.name
+
     def test_checksums_are_those_of_who_has_the_key(self):
         key, public = self.root + ".key", self.root + ".pem"
         run = functools.partial(subprocess.run, check=True, capture_output=True)
