@@ -644,7 +644,11 @@ purge() (
       -type f -name '*-[0-9][0-9][0-9][0-9][0-9][0-9][0-9][0-9][0-9][0-9]*' ! -path "$data/agent/*" -print 2> /dev/null |
       sed 's,/\.mk-trash$,,; s,/site/keys$,,'
   }
-  kept=$nl$(mount_points; owners_data)$nl
+  # No backup could be read again without a password that the owner has never printed.
+  unsaved_password() {
+    [ -e "$data/server/backup/password-shown" ] || ls "$data/server/backup/password-shared" 2> /dev/null
+  }
+  kept=$nl$(mount_points; owners_data; unsaved_password)$nl
   erase_below() {
     for entry in "$1"/* "$1"/.[!.]* "$1"/..?*; do erase "$entry"; done
   }
@@ -670,7 +674,8 @@ purge() (
     rmdir "$each" 2> /dev/null
   done
   [ -z "$(ls -A "$data" 2> /dev/null)" ] ||
-    echo "mk: volumes, snapshots, backups and other files stay in $data, and may hold secrets; delete them if you do not need them"
+    echo "mk: volumes, snapshots, backups and other files stay in $data, and may hold secrets; delete them if you do not need them." \
+      "A snapshot can be restored only with a copy of the server token that you have kept"
 )
 SCRIPT
 }

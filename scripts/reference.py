@@ -49,7 +49,7 @@ MANAGED_KEYS = {
     "mk.io/local-names": ("annotation of the gateway's EndpointSlices", "each host that ends in `.local`, with its Service"),
     "mk.io/mdns": ("annotation of the Service `kubernetes`", "`true`: nodes with `--mdns auto` announce local names"),
     "mk.io/holds-backups": ("PersistentVolume annotation", "a backup has found its destination in the volume's directory"),
-    "mk.io/ephemeral": ("PersistentVolume annotation", "it was made for a pod's ephemeral volume, which the trash does not keep"),
+    "mk.io/ephemeral": ("PersistentVolume annotation", "the uid of its ephemeral claim, whose data the trash does not keep"),
     "mk.io/holds-server-files": ("PersistentVolume annotation", "a directory of its node's server that lies in the volume"),
     "mk.io/last-backup": ("PersistentVolume annotation", "the time of its newest backup"),
     "mk.io/not-saved": ("PersistentVolume annotation", "why the newest backup has not saved it"),

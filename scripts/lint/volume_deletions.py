@@ -14,6 +14,7 @@ DELETION = re.compile(r"\b(remove_tree|remove_tree_at|remove_all|unlink|unlinkat
 EXCEPTIONS = {
     # These delete single files.
     ("volumes/trash.cc", "unlink"): 1,  # the kept object of a claim
+    ("volumes/trash_collector.cc", "unlink"): 1,  # the list of entries with a better copy
     ("volumes/trash_directory.cc", "unlinkat"): 1,  # a pin
     ("mirror/comparer.cc", "unlink"): 1,  # the progress of a comparison
     ("mirror/copy_files.cc", "unlink"): 1,  # a history

@@ -2,10 +2,17 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
+#include <array>
+#include <filesystem>
+
 #include "admin.h"
 #include "mk/api/pods.h"
+#include "mk/api/volume_matching.h"
 #include "mk/apiserver/pod_security.h"
 #include "mk/base/strings.h"
+#include "mk/volumes/placement.h"
+#include "mk/volumes/plan.h"
 
 namespace mk::cmd {
 namespace {
@@ -39,6 +46,51 @@ Result<std::vector<Escape>> escapes_by_content(const KubeconfigChoice& kubeconfi
     out.push_back({fmt::format("the pod {} can reach its node ({})", pod.key().str(), violations),
                    "Move its application to a namespace of its own, or choose --role view"});
     break;
+  }
+  return out;
+}
+
+std::string as_directory(std::string_view path) {
+  return (std::filesystem::path(path) / "").lexically_normal().string();
+}
+
+// Any other directory may have keys, or files that root runs.
+bool is_data_directory(const std::string& directory) {
+  return std::ranges::any_of(std::array{"/data/", "/media/", "/mnt/", "/srv/"},
+                             [&directory](const char* each) { return directory.starts_with(each); });
+}
+
+// Pod Security does not judge claims, and each namespace can claim a volume that is not reserved.
+Result<std::vector<Escape>> escapes_by_volumes(const KubeconfigChoice& kubeconfig, const RoleGrant& grant) {
+  using namespace api::volume;
+  MK_ASSIGN(const auto all, list_objects(kubeconfig, "/api/v1/persistentvolumes"));
+  MK_ASSIGN(const auto nodes, list_objects(kubeconfig, "/api/v1/nodes"));
+  const auto namespace_of = [](const api::Object& volume) {
+    return api::corev1::PersistentVolume(volume).spec().claim_ref().ns();
+  };
+  const auto is_reachable = [&](const api::Object& volume) {
+    return namespace_of(volume).empty() || std::ranges::count(grant.namespaces, namespace_of(volume)) > 0;
+  };
+  std::vector<std::string> foreign;  // the directories with the data of other namespaces
+  for (const api::Object& node : nodes) foreign.push_back(as_directory(node.annotation(kLocalPathFolder)));
+  for (const api::Object& volume : all)
+    if (!is_reachable(volume)) foreign.push_back(as_directory(mk::volumes::directory_of(volume)));
+  std::vector<Escape> out;
+  for (const api::Object& volume : all) {
+    const std::string path = mk::volumes::directory_of(volume), directory = as_directory(path);
+    if (path.empty() || !is_reachable(volume)) continue;
+    const bool is_made_for_claim = !volume.annotation(kProvisionedBy).empty();
+    const bool encloses_others = !volume.annotation(mk::volumes::kHoldsServerFiles).empty() ||
+                                 std::ranges::any_of(foreign, [&directory](const std::string& each) {
+                                   return each.starts_with(directory);
+                                 });
+    if ((is_made_for_claim || is_data_directory(directory)) && !encloses_others) continue;
+    out.push_back(
+        {fmt::format(
+             "the PersistentVolume {} gives the directory {} of a node to {}", volume.name(), path,
+             namespace_of(volume).empty() ? "any claim" : fmt::format("namespace {}", namespace_of(volume))),
+         "Give the volume a directory of its own below /srv, /mnt, /media or /data, bind it in another "
+         "namespace, or choose --role view"});
   }
   return out;
 }
@@ -97,6 +149,8 @@ Result<std::vector<Escape>> find_escapes(const KubeconfigChoice& kubeconfig, con
     out.insert(out.end(), found.begin(), found.end());
   }
   if (out.empty()) out = escapes_by_bindings(policy, grant);
+  if (!out.empty()) return out;
+  MK_ASSIGN(out, escapes_by_volumes(kubeconfig, grant));
   if (!out.empty()) return out;
   for (const std::string& ns : grant.namespaces) {
     MK_ASSIGN(const api::Json described, ask_server(kubeconfig, Question{"GET", namespace_path(ns)}));

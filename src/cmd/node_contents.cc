@@ -12,6 +12,7 @@
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/advice_steps.h"
+#include "mk/volumes/ephemeral.h"
 
 namespace mk::cmd {
 namespace {
@@ -56,6 +57,18 @@ bool is_pinned(const NodeContents& contents, const api::Object& volume) {
   return fits_node;
 }
 
+// A hostPath volume without an affinity has its files wherever its pod runs.
+bool has_files_of_own_pod(const NodeContents& contents, const api::Object& volume) {
+  const auto spec = api::corev1::PersistentVolume(volume).spec();
+  if (!spec.host_path() || spec.node_affinity()) return false;
+  for (const api::Object& pod : contents.pods)
+    for (const auto each : api::corev1::Pod(pod).spec().volumes())
+      if (pod.ns() == spec.claim_ref().ns() &&
+          api::volume::claim_of_volume(pod.name(), each) == spec.claim_ref().name())
+        return !spec.claim_ref().name().empty();
+  return false;
+}
+
 std::optional<SoleCopy> sole_replica(const NodeContents& contents, const api::mirror::Record& record,
                                      const std::string& claim) {
   using api::mirror::Disk;
@@ -80,8 +93,11 @@ std::optional<SoleCopy> sole_volume(const NodeContents& contents, const api::Obj
   using namespace api::volume;
   const std::string claim = reserved_for(volume);
   if (volume.deleting() || volume.annotation(kLocalPathData) == kDataMissing) return std::nullopt;
+  if (mk::volumes::is_ephemeral_volume(volume)) return std::nullopt;  // It goes with its pod.
   if (const auto record = api::mirror::record_of(volume)) return sole_replica(contents, *record, claim);
-  if (!is_assigned_to(volume, contents.name) && !is_pinned(contents, volume)) return std::nullopt;
+  const bool is_here = is_assigned_to(volume, contents.name) || is_pinned(contents, volume) ||
+                       has_files_of_own_pod(contents, volume);
+  if (!is_here) return std::nullopt;
   const auto phase = api::corev1::PersistentVolume(volume).status().phase();
   if (claim.empty() || phase == api::corev1::PersistentVolumePhase::kReleased)
     return SoleCopy{
@@ -97,17 +113,18 @@ std::optional<SoleCopy> sole_volume(const NodeContents& contents, const api::Obj
   return out;
 }
 
-// These directories hold devices and sockets, and nothing that outlasts a reboot.
-bool is_volatile_path(std::string_view path) {
+// These hold devices, sockets, and settings that every machine has.
+bool is_system_path(std::string_view path) {
   const std::string directory = std::string(path) + "/";
-  return std::ranges::any_of(std::array{"/dev/", "/proc/", "/sys/", "/run/", "/var/run/"},
+  return std::ranges::any_of(std::array{"/dev/", "/proc/", "/sys/", "/run/", "/var/run/", "/etc/localtime/",
+                                        "/etc/timezone/", "/etc/machine-id/"},
                              [&directory](const char* each) { return directory.starts_with(each); });
 }
 
 // The pod's successor on another node would find an empty directory there.
 std::string_view written_host_path(api::corev1::PodSpec spec) {
   for (const auto volume : spec.volumes()) {
-    if (!volume.host_path() || is_volatile_path(volume.host_path().path())) continue;
+    if (!volume.host_path() || is_system_path(volume.host_path().path())) continue;
     for (const auto container : spec.containers())
       for (const auto mount : container.volume_mounts())
         if (mount.name() == volume.name() && !mount.read_only()) return volume.host_path().path();

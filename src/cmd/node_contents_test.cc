@@ -93,3 +93,18 @@ TEST_CASE("a pod holds up the removal if it would not come back, or not with its
   CHECK(rescue_of("ReplicaSet", "/dev/ttyUSB0", "false").empty());
   CHECK(rescue_of("DaemonSet", "/var/log", "false").empty());
 }
+
+TEST_CASE("a hostPath volume is on the node of its pod, and an ephemeral one goes with its pod") {
+  cmd::NodeContents contents = till_and_shop();
+  contents.volumes = {
+      described(
+          "{metadata: {name: v}, spec: {hostPath: {path: /mnt/data}, claimRef: {namespace: a, name: b}}}"),
+      described(
+          "{metadata: {name: e, labels: {mk.io/local-path-node: till}, annotations: {mk.io/ephemeral: u}}, "
+          "spec: {claimRef: {namespace: a, name: web-tmp, uid: u}}}")};
+  CHECK(only_rescue(contents).empty());
+  contents.pods = {described(
+      "{metadata: {namespace: a, name: web, ownerReferences: [{kind: ReplicaSet, controller: true}]}, "
+      "spec: {volumes: [{name: d, persistentVolumeClaim: {claimName: b}}]}}")};
+  CHECK_THAT(only_rescue(contents), Catch::Contains("copy its data"));
+}

@@ -6,9 +6,9 @@
 #include "mk/api/node_release.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/strings.h"
+#include "mk/volumes/ephemeral.h"
 #include "mk/volumes/location.h"
 #include "mk/volumes/trash_entry.h"
-#include "trash_directory.h"
 
 namespace mk::volumes::localpath {
 
@@ -136,7 +136,7 @@ void fit_to_claim(api::Editor<corev1::PersistentVolume> volume, const Object& cl
   if (const auto retention = storagev1::StorageClass(storage_class).parameters()[kRetentionParameter];
       !retention.empty())
     volume.metadata().annotations()[kTrashRetention].set(retention);
-  if (is_ephemeral_claim(claim)) volume.metadata().annotations()[kEphemeralMark].set("true");
+  if (is_ephemeral_claim(claim)) volume.metadata().annotations()[kEphemeralMark].set(claim.uid());
   volume.spec().access_modes().set(corev1::PersistentVolumeClaim(claim).spec().access_modes());
   volume.spec().capacity()["storage"].set(
       corev1::PersistentVolumeClaim(claim).spec().resources().requests()["storage"].value_or(

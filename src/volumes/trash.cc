@@ -6,9 +6,7 @@
 #include <map>
 #include <set>
 
-#include "mk/api/any_object.h"
 #include "mk/api/mirror.h"
-#include "mk/api/pods.h"
 #include "mk/api/record.h"
 #include "mk/api/volume_hold.h"
 #include "mk/base/disk_space.h"
@@ -19,6 +17,7 @@
 #include "mk/base/sys_error.h"
 #include "mk/host/disk_use.h"
 #include "mk/rt/clock.h"
+#include "mk/volumes/ephemeral.h"
 #include "trash_directory.h"
 
 namespace mk::volumes {
@@ -44,19 +43,6 @@ TrashEntry brief(TrashEntry entry) {
 }
 
 }  // namespace
-
-// A StatefulSet also gives claims to its pods when it scales down, but their names end with that of the pod.
-bool is_ephemeral_claim(const api::Object& claim) {
-  const auto owner = api::controller_of(api::metadata_of(claim));
-  return owner.kind() == "Pod" && claim.name().starts_with(std::string(owner.name()) + "-");
-}
-
-// The node of a mirrored volume's second replica has never seen the claim, so it relies on the volume's mark.
-bool is_scratch_data(const TrashEntry& entry) {
-  if (entry.reason != TrashReason::kDeleted) return false;
-  if (entry.claim_object.is_object()) return is_ephemeral_claim(api::Object(entry.claim_object));
-  return api::object(entry.volume_object, "metadata.annotations").contains(kEphemeralMark);
-}
 
 // The kernel compares the mounts before it refuses to rename ".".
 bool is_same_mount(const std::string& first, const std::string& second) {
@@ -165,7 +151,7 @@ TrashEntry Trash::describe(const api::Object& volume, const std::string& path, T
       charged_data());
   if (claim.ok() && api::str(*claim, "metadata.uid") == volume.text_at("spec.claimRef.uid"))
     out.claim_object = *std::move(claim);
-  if (is_scratch_data(out)) out.retention = 0;
+  if (reason == TrashReason::kDeleted && is_ephemeral_volume(volume)) out.retention = 0;
   return out;
 }
 

@@ -1,4 +1,7 @@
 #include "mk/volumes/trash_collector.h"
+#include "mk/api/mirror.h"
+#include "mk/api/volume_matching.h"
+#include "mk/base/strings.h"
 
 #include <fmt/core.h>
 
@@ -46,17 +49,19 @@ void await_freed_space(const std::string& path, const DiskSpace& before, std::in
 // What the loss of an entry costs its owner, the least first.
 enum class Worth { kUnwanted, kHasBetterCopy, kMayBeOnlyCopy };
 
-Worth worth_of(const TrashEntry& entry) {
-  if (entry.retention == 0 || is_scratch_data(entry)) return Worth::kUnwanted;
-  if (entry.reason == TrashReason::kMoved || entry.is_outdated) return Worth::kHasBetterCopy;
-  return Worth::kMayBeOnlyCopy;
-}
+constexpr char kBetterCopiesFile[] = "better-copies";
 
 // The ids in the order in which the entries give way: by their worth, and then by their age.
-std::vector<std::pair<Worth, std::string>> giving_way(const std::vector<TrashDirectory>& directories) {
+std::vector<std::pair<Worth, std::string>> giving_way(const std::vector<TrashDirectory>& directories,
+                                                      std::string_view with_better_copy) {
   std::vector<std::pair<Worth, std::string>> out;
   for (const TrashDirectory& directory : directories)
-    for (const std::string& id : directory.ids()) out.emplace_back(worth_of(directory.read(id)), id);
+    for (const std::string& id : directory.ids()) {
+      Worth worth = Worth::kMayBeOnlyCopy;
+      if (with_better_copy.find(id) != std::string_view::npos) worth = Worth::kHasBetterCopy;
+      if (directory.read(id).retention == 0) worth = Worth::kUnwanted;
+      out.emplace_back(worth, id);
+    }
   std::ranges::sort(out);
   return out;
 }
@@ -121,6 +126,31 @@ std::int64_t Trash::reclaimable(const std::string& path) const {
   return out;
 }
 
+std::vector<Trash::Superseded> Trash::superseded() const {
+  std::vector<Superseded> out;
+  for (const TrashDirectory& directory : directories())
+    for (const std::string& id : directory.ids()) {
+      const TrashEntry entry = directory.read(id);
+      if (entry.reason != TrashReason::kMoved && !entry.is_outdated) continue;
+      const api::Object volume(entry.volume_object);
+      Superseded found{id, entry.time};
+      for (const std::string_view label :
+           {api::volume::kLocalPathNode, api::mirror::kNodeLabels[0], api::mirror::kNodeLabels[1]})
+        if (!volume.label(label).empty()) found.nodes.emplace_back(volume.label(label));
+      if (!found.nodes.empty()) out.push_back(std::move(found));
+    }
+  return out;
+}
+
+// A full disk must not leave an outdated list.
+Result<void> Trash::set_better_copies(const std::vector<std::string>& ids) const {
+  const std::string file = state_file(kBetterCopiesFile), text = join(ids, "\n");
+  if (read_file(file).value_or("") == text) return ok();
+  if (sys::unlink(file) != 0 && errno != ENOENT) return sys_error("remove", file);
+  MK_TRY(make_dirs(state_file(""), 0700));
+  return write_file(file, text, 0600);
+}
+
 Result<Trash::Freed> Trash::free_up(const std::string& path, std::int64_t bytes, std::int64_t inodes) const {
   const std::string disk = existing_part(path);
   const auto turn = deletion_turn(disk);
@@ -131,7 +161,7 @@ Result<Trash::Freed> Trash::free_up(const std::string& path, std::int64_t bytes,
   };
   if (is_enough()) return out;
   std::optional<Error> failure;
-  const auto order = giving_way(directories(disk));
+  const auto order = giving_way(directories(disk), read_file(state_file(kBetterCopiesFile)).value_or(""));
   for (const auto& [worth, id] : order) {
     if (is_enough()) break;
     const auto directory = directory_of(id, disk);

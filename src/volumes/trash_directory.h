@@ -3,7 +3,6 @@
 #include <string>
 #include <vector>
 
-#include "mk/api/object.h"
 #include "mk/base/unique_fd.h"
 #include "mk/volumes/trash_entry.h"
 
@@ -11,12 +10,6 @@ namespace mk::volumes {
 
 // A larger claim is not kept, so that an entry fits into a page. Annotations may have 256 KiB.
 inline constexpr std::size_t kTrashClaimMax = 512 << 10;
-
-// Annotation of a PersistentVolume that was made for a pod's generic ephemeral volume.
-inline constexpr std::string_view kEphemeralMark = "mk.io/ephemeral";
-bool is_ephemeral_claim(const api::Object& claim);
-// Whether the entry, which is not brief, is the deleted data of a pod's generic ephemeral volume.
-bool is_scratch_data(const TrashEntry& entry);
 
 // The files of one open trash directory, whose format README.md describes. All methods block.
 class TrashDirectory {

@@ -13,6 +13,7 @@
 #include "mk/base/temp_dir.h"
 #include "mk/host/disk_use.h"
 #include "mk/host/fs.h"
+#include "mk/volumes/ephemeral.h"
 #include "mk/volumes/trash_collector.h"
 
 using namespace mk;
@@ -282,45 +283,48 @@ TEST_CASE("the trash copies an entry to another mount, and out of an image") {
   });
 }
 
-TEST_CASE("the data of an ephemeral volume has no retention, and that of a StatefulSet's pod has") {
-  for (const auto& [pod, retention] :
-       {std::pair<std::string, std::int64_t>("web", 0), {"0", kDefaultRetention}}) {
-    Site site;
-    const api::Object volume(
-        *api::parse_yaml("{metadata: {name: v}, spec: {claimRef: {name: web-0, uid: u}}}"));
-    const api::Object claim(*api::parse_yaml(
-        "metadata: {name: web-0, uid: u, ownerReferences: [{kind: Pod, controller: true, name: '" + pod +
-        "'}]}"));
-    REQUIRE(site.trash.keep_claim(volume, claim).ok());
-    CHECK(site.trash.describe(volume, site.disk, TrashReason::kDeleted).retention == retention);
-    CHECK(site.trash.describe(volume, site.disk, TrashReason::kReplaced).retention == kDefaultRetention);
-  }
+TEST_CASE("the data of an ephemeral volume has no retention until another claim gets the volume") {
+  Site site;
+  const auto retention = [&site](const std::string& claim, TrashReason reason) {
+    const api::Object volume(*api::parse_yaml(
+        "{metadata: {name: v, annotations: {mk.io/ephemeral: u}}, spec: {claimRef: {name: a, uid: " + claim +
+        "}}}"));
+    return site.trash.describe(volume, site.disk, reason).retention;
+  };
+  CHECK(retention("u", TrashReason::kDeleted) == 0);
+  CHECK(retention("u", TrashReason::kReplaced) == kDefaultRetention);
+  CHECK(retention("other", TrashReason::kDeleted) == kDefaultRetention);
+}
+
+TEST_CASE("the claim of a StatefulSet's pod is not ephemeral") {
+  const auto claim_of = [](const std::string& pod) {
+    return api::Object(*api::parse_yaml(
+        "metadata: {name: web-0, ownerReferences: [{kind: Pod, controller: true, name: '" + pod + "'}]}"));
+  };
+  CHECK(is_ephemeral_claim(claim_of("web")));
+  CHECK(!is_ephemeral_claim(claim_of("0")));
 }
 
 TEST_CASE("the trash gives up scratch data, then what has a better copy, and a deleted claim last") {
   Site site;
   const std::string deleted = site.put();
   const std::string replaced = site.put([](auto& entry) { entry.reason = TrashReason::kReplaced; });
-  const std::string moved = site.put([](auto& entry) { entry.reason = TrashReason::kMoved; });
-  const std::string outdated = site.put([](auto& entry) { entry.is_outdated = true; });
-  // An earlier release has given this entry the usual retention.
-  const std::string scratch = site.put([](auto& entry) {
-    entry.claim = "build-tmp";
-    entry.claim_object = *api::parse_yaml(
-        "metadata: {name: build-tmp, ownerReferences: [{kind: Pod, controller: true, name: build}]}");
-  });
+  const auto put_superseded = [&site](const std::string& node, bool is_outdated) {
+    return site.put([&](TrashEntry& entry) {
+      entry.reason = is_outdated ? TrashReason::kDeleted : TrashReason::kMoved;
+      entry.is_outdated = is_outdated;
+      entry.volume_object = *api::parse_yaml("metadata: {labels: {mk.io/local-path-node: " + node + "}}");
+    });
+  };
+  const std::string moved = put_superseded("till", false), outdated = put_superseded("till", true);
+  const std::string moved_to_lost_node = put_superseded("lost", false);
+  const std::string scratch = site.put([](auto& entry) { entry.retention = 0; });
+  Ids confirmed;
+  for (const Trash::Superseded& each : site.trash.superseded())
+    if (each.nodes == Ids{"till"}) confirmed.push_back(each.id);
+  REQUIRE(site.trash.set_better_copies(confirmed).ok());
   REQUIRE(site.trash.free_up(site.disk, INT64_MAX / 2, 0).ok());
-  const Ids order{scratch, moved, outdated, deleted, replaced};
+  const Ids order{scratch, moved, outdated, deleted, replaced, moved_to_lost_node};
   REQUIRE(site.events.size() == order.size());
   for (std::size_t i = 0; i < order.size(); ++i) CHECK_THAT(site.events[i], Catch::Contains(order[i]));
-}
-
-TEST_CASE("a node that has not seen the claim knows an ephemeral volume by its mark") {
-  Site site;
-  const api::Object volume(*api::parse_yaml(
-      "{metadata: {name: v, annotations: {mk.io/ephemeral: 'true'}}, spec: {claimRef: {name: a, uid: u}}}"));
-  CHECK(site.trash.describe(volume, site.disk, TrashReason::kDeleted).retention == 0);
-  // Its owner has since taken the claim from the pod.
-  REQUIRE(site.trash.keep_claim(volume, api::Object(*api::parse_yaml("metadata: {name: a, uid: u}"))).ok());
-  CHECK(site.trash.describe(volume, site.disk, TrashReason::kDeleted).retention == kDefaultRetention);
 }

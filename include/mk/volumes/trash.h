@@ -52,15 +52,25 @@ class Trash {
   // Removes all pins of the holder, which needs no free space. `path` is as for list().
   Result<void> release(const std::string& holder, const std::string& path = "") const;
 
+  // The source of a move, or an outdated replica. Its volume was on these nodes at that time.
+  struct Superseded {
+    std::string id, time;
+    std::vector<std::string> nodes = {};
+  };
+  std::vector<Superseded> superseded() const;
+  // Names those whose nodes are known to work. They give way before the other entries.
+  Result<void> set_better_copies(const std::vector<std::string>& ids) const;
+
   // The bytes that make_room() could add to the free space of the file system of `path`.
   std::int64_t reclaimable(const std::string& path) const;
-  // Deletes the oldest entries until `bytes` are available there. kServiceUnavailable: all of them would not
+  // Deletes entries until `bytes` are available there. kServiceUnavailable: all of them would not
   // suffice, so none was deleted.
   Result<void> make_room(const std::string& path, std::int64_t bytes) const;
   struct Freed {
     std::int64_t bytes = 0, inodes = 0;
   };
-  // Deletes the oldest entries until that much is available there, or none is left.
+  // Deletes entries until that much is available there, or none is left: those with a better copy, and then
+  // the oldest.
   Result<Freed> free_up(const std::string& path, std::int64_t bytes, std::int64_t inodes) const;
   // kConflict: the entry is pinned.
   Result<void> purge(const std::string& id) const;

@@ -28,6 +28,8 @@ std::span<const Pattern> patterns() {
       {R"(eyJ[\w-]{8,}\.[\w-]+\.[\w-]*)", "(removed)"},                              // JSON web tokens
       {R"((://[^/\s:@]*:)[^/\s@]+@)", R"(\1(removed)@)"},                            // in URLs
       {R"((?i)(_proxy["']?\s*[=:]\s*["']?[^/\s:@]*:)[^/\s]+@)", R"(\1(removed)@)"},  // without a scheme
+      {R"((/[^\s"'?]*\?)[^\s"']*=[^\s"']*)", R"(\1(removed))"},                      // the query of a URL
+      {R"((\bexec: ).*)", R"(\1(removed))"},  // the runtime quotes a container's command
       {R"((?i)(\bbearer\s+)[\w.~+/=-]{16,})", R"(\1(removed))"},
       {R"((?i)(\bauthorization:\s*\w+\s+)\S+)", R"(\1(removed))"},  // in HTTP
       {R"re((?i)((?:password|passwd|secret|token|(?:api|secret|access)[_-]?key)["']?\s*[=:]\s*))re"

@@ -78,3 +78,8 @@ TEST_CASE("Texts lose what looks like a secret, and nothing else", "[support]") 
   };
   for (const auto& [text, expected] : texts) CHECK(cmd::redact_text(text) == expected);
 }
+
+TEST_CASE("The query of a URL and a command that the runtime quotes are left out", "[support]") {
+  CHECK(mk::cmd::redact_text("GET /health?auth=4711 failed") == "GET /health?(removed) failed");
+  CHECK(mk::cmd::redact_text(R"(start: exec: "mysql -p4711": not found)") == "start: exec: (removed)");
+}

@@ -12,6 +12,7 @@
 #include "mk/api/resource.h"
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
+#include "mk/volumes/ephemeral.h"
 #include "mk/volumes/local_path.h"
 #include "mk/volumes/location.h"
 #include "mk/volumes/placement.h"
@@ -70,9 +71,21 @@ rt::Task<Result<void>> LocalPathProvisioner::reconcile(api::Key key) {
     co_return co_await reclaim(volume);
   }
   const auto claim = claims_.get(key);
-  if (!claim || claim.deleting() || !corev1::PersistentVolumeClaim(claim).spec().volume_name().empty())
+  if (!claim) co_return ok();
+  const std::string volume(corev1::PersistentVolumeClaim(claim).spec().volume_name());
+  if (!volume.empty()) co_return co_await unmark_lasting(volumes_.get(api::Key("", volume)), claim);
+  co_return claim.deleting() ? ok() : co_await provision(claim);
+}
+
+// An owner who takes an ephemeral claim from its pod wants its data, so the trash must keep that.
+rt::Task<Result<void>> LocalPathProvisioner::unmark_lasting(Object volume, Object claim) {
+  if (!volume || volume.annotation(volumes::kEphemeralMark) != claim.uid() ||
+      volumes::is_ephemeral_claim(claim))
     co_return ok();
-  co_return co_await provision(claim);
+  api::Draft<corev1::PersistentVolume> change;
+  change.metadata().annotations()[volumes::kEphemeralMark].set_null();
+  co_return client::ignore_not_found(co_await client().patch(
+      kVolumes, volume.key(), "", client::PatchType::kMerge, change.patch(), client::WriteOptions()));
 }
 
 // The volume was retained after an earlier claim of this name, and has the directory that the pattern gives.

@@ -23,6 +23,7 @@ class LocalPathProvisioner : public Controller {
   rt::Task<Result<void>> reuse(api::Object volume, api::Object claim);
   rt::Task<Result<void>> choose_again(api::Object claim, std::string why);
   rt::Task<Result<void>> retain(api::Object volume, bool sets_aside);
+  rt::Task<Result<void>> unmark_lasting(api::Object volume, api::Object claim);
   rt::Task<Result<void>> reclaim(api::Object volume);
 
   client::Informer& claims_;

@@ -85,14 +85,16 @@ rt::Task<Result<ChallengeRecords>> examine_challenge_name(const DnsChallenge& se
   if (std::ranges::all_of(values, [](const auto& each) { return each.empty() || is_challenge_answer(each); }))
     co_return ChallengeRecords::kAnswers;
   // DuckDNS keeps one TXT record for a domain and all names below it, and lego overwrites that one.
-  if (settings.provider != "duckdns") {
+  // A name that serves other purposes may have a record of its own with the wildcard's text.
+  if (settings.provider != "duckdns" && name.starts_with(kChallengeLabel)) {
     MK_CO_ASSIGN(const bool is_absent,
                  co_await comes_from_wildcard(look_up, name, dns::LookupType::kTxt, values));
     if (is_absent) co_return ChallengeRecords::kNone;
   }
   co_return invalid(name +
                     " has a TXT record that answers no challenge, and lego could delete it. Remove that "
-                    "record, or delegate the challenge to a name without one");
+                    "record, or delegate the challenge to a name without one, which no wildcard covers "
+                    "unless it begins with _acme-challenge");
 }
 
 std::vector<std::string> challenge_name_servers(const DnsChallenge& settings) {

@@ -71,7 +71,9 @@ TEST_CASE("a delegation is judged by the end of its chain") {
   zones.names[kChallenge][LookupType::kCname] = {"a.acme.example"};
   zones.names["a.acme.example"][LookupType::kCname] = {"b.acme.example"};
   CHECK(zones.verdict() == "none");
-  zones.names["*.acme.example"][LookupType::kCname] = {"acme.example"};
+  zones.names["*.acme.example"][LookupType::kTxt] = {"v=spf1 -all"};  // b may have the same record itself
+  CHECK_THAT(zones.verdict(), Catch::StartsWith("b.acme.example has a TXT record"));
+  zones.names["*.acme.example"] = {{LookupType::kCname, {"acme.example"}}};
   zones.names["acme.example"][LookupType::kSoa] = {""};
   CHECK_THAT(zones.verdict(), Catch::Contains("end at acme.example, the apex of a zone"));
   zones.names["b.acme.example"][LookupType::kTxt] = {"v=DKIM1"};

@@ -18,6 +18,8 @@ class TrashKeeper {
   rt::Task<> run();
 
  private:
+  rt::Task<> confirm_better_copies();
+
   struct Link {
     explicit Link(TrashKeeper* owner) : keeper(owner) {}
 

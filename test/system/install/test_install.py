@@ -404,7 +404,8 @@ class Package(Release):
         kept = sorted("/var/lib/mk/" + each for each in (
             "storage/pvc-1_shop_db/file", "storage/.mk-trash/1/file", "storage/mirrors/pvc-2/data", "backups/site/config",
             "server/snapshots/mk-shop-1799147981", "server.left/1/snapshots/mk-shop-1799147981.zip", "server/usb/site/keys/1",
-            "server/usb/volumes/config", "agent/volumes/.mk-trash/spare", "agent/volumes/shop/db/file"))
+            "server/usb/volumes/config", "agent/volumes/.mk-trash/spare", "agent/volumes/shop/db/file",
+            "server/backup/password-shared"))
         own = ["/var/lib/mk/" + each for each in ("server/token", "server/db/log", "server/backup/password", "server/.hidden",
                                                   "server.left/1/token", "agent/node-password", "agent/pods/2/pvc-3/file")]
         mounts = ("/var/lib/mk/agent/pods/1/data", "/var/lib/mk/server/my 1 disk", "/etc/mk/more", "/var/log/pods/disk")

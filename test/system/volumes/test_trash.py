@@ -38,6 +38,22 @@ class TrashCase(BackupCase):
 
 
 class Trash(TrashCase):
+    def test_an_ephemeral_volume_goes_with_its_pod_unless_its_claim_was_taken_from_it(self):
+        cluster = self.cluster().start().with_node()
+        template = {"spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}}
+        cluster.api.create("/api/v1/namespaces/default/pods", fixture.pod("build", ["sleep", "600"], spec={
+            "terminationGracePeriodSeconds": 0,
+            "volumes": [{"name": name, "ephemeral": {"volumeClaimTemplate": template}} for name in ("tmp", "out")]},
+            volumeMounts=[{"name": name, "mountPath": "/" + name} for name in ("tmp", "out")]))
+        cluster.mk_kubectl("wait", "--for=condition=Ready", "pod/build", "--timeout=60s")
+        scratch = self.path(cluster, "build-tmp")
+        for name in ("build-tmp", "build-out"):
+            (self.path(cluster, name) / "file").write_text(name)
+        cluster.mk_kubectl("patch", "pvc", "build-out", "-p", '{"metadata": {"ownerReferences": null}}')
+        eventually(lambda: "mk.io/ephemeral" not in self.volume(cluster, "build-out")["metadata"]["annotations"], 30, "no mark")
+        cluster.mk_kubectl("delete", "pod/build", "pvc/build-out")
+        eventually(lambda: not scratch.exists() and claims(cluster) == ["build-out"], 60, "the trash")
+
     def test_a_deleted_claim_takes_no_snapshots_and_no_host_path_along(self):
         cluster = self.cluster().start().with_node()
         for name in ("nas", "scans"):

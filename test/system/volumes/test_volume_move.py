@@ -111,6 +111,8 @@ class MoveKeepsData(BackupCase):
         self.assertEqual([(self.path(cluster, "app") / name).read_text() for name in ("tags", "mapped")], ["new", "new"])
         self.assertTrue((self.path(cluster, "app") / "film").read_bytes() == film + b"credits")
         self.assertTrue((self.path(cluster, "app") / "film").samefile(self.path(cluster, "app") / "a link"))
+        better = pathlib.Path(cluster.data, "agent/trash/better-copies")
+        eventually(lambda: better.read_text(), 30, "the node's confirmation that the source has a better copy")
 
     def test_what_a_cancelled_restore_has_left_is_not_taken_for_the_last_copy(self):
         cluster = self.cluster
