@@ -23,6 +23,24 @@ using api::resources::kSecrets;
 constexpr char kSealedKey[] = "sealed", kSealedPasswords[] = "mk backup passwords";
 constexpr char kUnsealedKey[] = "password";  // of the Secret that v1.37.3+mk.5 has stored
 
+constexpr std::size_t kRandomPartSize = 32, kInheritedSizeMax = 2048;
+
+// A new password ends with the one before, so that the owner's one secret also opens a disk that was away.
+std::string successor_of(const std::string& password) {
+  const std::string own = random_token(kRandomPartSize);
+  return password.size() > kInheritedSizeMax ? own : own + "+" + password;
+}
+
+// The newest is first.
+std::vector<std::string> predecessors_of(std::string_view password) {
+  std::vector<std::string> out;
+  while (password.find('+') == kRandomPartSize && password.size() > kRandomPartSize + 1) {
+    password.remove_prefix(kRandomPartSize + 1);
+    out.emplace_back(password);
+  }
+  return out;
+}
+
 struct SharedPasswords {
   std::string present = {};
   std::vector<std::string> retired = {};
@@ -104,6 +122,7 @@ Result<void> write_shared(const instance::Options& options, const SharedPassword
   if (passwords.retired != before.retired)
     MK_TRY(write_file(retired_passwords_path(options),
                       api::to_json(api::JsonObject{{"retired", api::texts(passwords.retired)}}), 0600));
+  if (!passwords.retired.empty()) MK_TRY(write_password(own_password_path(options), passwords.present));
   return passwords.present.empty() ? ok() : write_password(shared_password_path(options), passwords.present);
 }
 
@@ -112,6 +131,12 @@ SharedPasswords open_secret(const Server& server, const api::Object& secret) {
       pki::unseal(server.files.encryption_key(), api::secret_value(secret, kSealedKey), kSealedPasswords);
   if (!text.ok()) return {api::secret_value(secret, kUnsealedKey)};
   return api::record::parse<SharedPasswords>(*text, own_data(4)).value_or(SharedPasswords());
+}
+
+void retire_local(const instance::Options& options, SharedPasswords& passwords) {
+  for (const std::string& path : {own_password_path(options), options.backup_password_file})
+    if (const std::string each = read_password_file(path).value_or(""); each != passwords.present)
+      passwords.retire(each);
 }
 
 // The cluster's Secret, and what it and this server's files know together.
@@ -124,11 +149,14 @@ rt::Task<Result<Agreement>> read_agreement(const Run& run) {
   const instance::Options& options = run.server.options;
   Agreement out;
   MK_CO_ASSIGN(out.secret, co_await run.find(kSecrets, password_secret()));
-  out.passwords = read_shared(options);
-  out.passwords.merge(open_secret(run.server, out.secret));
-  // Once the password has changed, the administrator chooses the next one through the file.
-  if (!out.passwords.retired.empty() && !options.backup_password_file.empty())
-    out.passwords.merge({read_password_file(options.backup_password_file).value_or("")});
+  SharedPasswords& passwords = out.passwords = read_shared(options);
+  const std::size_t retired_before = passwords.retired.size();
+  passwords.merge(open_secret(run.server, out.secret));
+  // Another server has changed the password, and may not have known those of this one.
+  if (passwords.retired.size() > retired_before) retire_local(options, passwords);
+  // After that, the administrator chooses the next password by changing the file.
+  if (!passwords.retired.empty() && !options.backup_password_file.empty())
+    passwords.merge({read_password_file(options.backup_password_file).value_or("")});
   co_return out;
 }
 
@@ -177,6 +205,8 @@ Result<std::vector<std::string>> known_passwords(const instance::Options& option
   if (out.empty())
     return Error(Reason::kNotFound,
                  "this machine has no backup password; give it with --backup-password-file");
+  for (std::string& each : predecessors_of(out.front()))
+    if (!shared.has_retired(each)) out.push_back(std::move(each));
   out.insert(out.end(), shared.retired.rbegin(), shared.retired.rend());
   return out;
 }
@@ -201,6 +231,11 @@ Result<void> adopt_passwords(const instance::Options& options, const Destination
     found.retire(found.present);
     found.present = each;
   }
+  if (has_missed_change(options, destination)) {
+    MK_ASSIGN(const auto known, known_passwords(options));
+    found.present = known.front();
+    for (const std::string& each : predecessors_of(found.present)) found.retire(each);
+  }
   SharedPasswords passwords = read_shared(options);
   passwords.merge(found);
   MK_TRY(write_password(own_password_path(options), passwords.present));
@@ -216,6 +251,11 @@ bool owner_has_password(const instance::Options& options) {
   if (file_exists(password_shown_mark(options))) return true;
   return !options.backup_password_file.empty() &&
          !is_retired(options, read_password_file(options.backup_password_file).value_or(""));
+}
+
+bool has_missed_change(const instance::Options& options, const Destination& destination) {
+  const std::string newest = known_passwords(options).value_or(std::vector{std::string()}).front();
+  return std::ranges::count(predecessors_of(newest), destination.passwords().back()) > 0;
 }
 
 // Only the administrator's choice replaces the shared password, which may be the only one of a destination.
@@ -246,12 +286,15 @@ rt::Task<Result<void>> fetch_shared_password(const Run& run) {
 rt::Task<Result<api::Json>> change_password(const Run& run) {
   const instance::Options& options = run.server.options;
   MK_CO_ASSIGN(const auto records, co_await read_records(run, false));
+  MK_CO_TRY(co_await fetch_shared_password(run));
   MK_CO_ASSIGN(Agreement agreement, co_await read_agreement(run));
   SharedPasswords& passwords = agreement.passwords;
-  for (const std::string& path : {own_password_path(options), options.backup_password_file})
-    passwords.retire(read_password_file(path).value_or(""));
-  passwords.retire(derived_password(run.server));
-  passwords.replace_with(random_token(32));
+  const std::string derived = derived_password(run.server);
+  const std::string before = known_passwords(options).value_or(std::vector{derived}).front();
+  passwords.retire(derived);
+  passwords.retire(before);
+  passwords.replace_with(successor_of(before));
+  retire_local(options, passwords);
   MK_CO_TRY(co_await write_secret(run, agreement));
   MK_CO_TRY(write_shared(options, passwords));
   co_return api::Json(

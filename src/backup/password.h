@@ -16,6 +16,8 @@ bool is_retired(const instance::Options& options, const std::string& password);
 
 // Derives this server's password unless it has one. All servers derive the same. Blocking.
 Result<void> ensure_password(const Server& server);
+// Whether the destination was away when mk made the newest known password. Blocking.
+bool has_missed_change(const instance::Options& options, const Destination& destination);
 // Makes those of a destination this machine's passwords, after a restore from there. Blocking.
 Result<void> adopt_passwords(const instance::Options& options, const Destination& destination);
 Result<void> mark_password_shown(const instance::Options& options);

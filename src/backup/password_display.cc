@@ -16,22 +16,20 @@ constexpr char kSealedAnswer[] = "mk backup password";
 
 struct PasswordAnswer {
   std::string password = {};  // sealed, in base64
-  std::vector<std::string> outdated = {}, destinations = {};
+  std::vector<std::string> destinations = {};
 
   static void fields(auto&& field) {
     field("sealed", &PasswordAnswer::password);
-    field("outdated", &PasswordAnswer::outdated);
     field("destinations", &PasswordAnswer::destinations);
   }
 };
 
 // While no destination has backups, it is the password that the first one will get.
-Result<ShownPassword> tried_password(const instance::Options& options) {
+Result<std::string> tried_password(const instance::Options& options) {
   const TempDir scratch;
   MK_TRY(scratch.created());
   MK_ASSIGN(const auto known, known_passwords(options));
   const std::string shared = shared_password(options);
-  ShownPassword out{known.front()};
   Result<void> failure;
   std::map<std::string, std::string> opened;  // a destination for each password
   for (const std::string& address : options.backup_destinations) {
@@ -43,35 +41,32 @@ Result<ShownPassword> tried_password(const instance::Options& options) {
     if (!listing.ok() || listing->repositories.empty()) continue;
     if (listing->has_later_password) return later_password_error(address);
     const std::string& password = catalog->destination().passwords().back();
-    if (is_retired(options, password))
-      out.outdated.push_back(address);
-    else
-      opened[password] = address;
+    if (!is_retired(options, password)) opened[password] = address;
   }
   if (opened.size() > 1)
     return Error(Reason::kConflict,
                  opened.begin()->second + " and " + opened.rbegin()->second +
                      " have different passwords; on the server, name one of them with --backup-destination");
-  if (!opened.empty()) out.password = opened.begin()->first;
-  if (!opened.empty() || shared == known.front()) return out;
+  if (!opened.empty()) return opened.begin()->first;
+  if (shared == known.front()) return shared;
   if (!shared.empty())
     return Error(
         Reason::kConflict,
         "--backup-password-file differs from the password of the earlier backups, and no destination with "
         "backups is there to try it");
   MK_TRY(failure);
-  return out;
+  return known.front();
 }
 
 }  // namespace
 
-Result<ShownPassword> show_password(const instance::Options& options) {
-  MK_ASSIGN(ShownPassword shown, tried_password(options));
+Result<std::string> show_password(const instance::Options& options) {
+  MK_ASSIGN(std::string password, tried_password(options));
   MK_TRY(mark_password_shown(options));
-  return shown;
+  return password;
 }
 
-Result<ShownPassword> unseal_password(const instance::Options& options, const api::Json& answer) {
+Result<std::string> unseal_password(const instance::Options& options, const api::Json& answer) {
   instance::ServerFiles files;
   files.encryption_secret = trim(read_file(options.paths().tls() + "/encryption.key").value_or(""));
   MK_ASSIGN(const auto sealed, api::record::decode<PasswordAnswer>(answer));
@@ -81,18 +76,17 @@ Result<ShownPassword> unseal_password(const instance::Options& options, const ap
     return Error(Reason::kForbidden,
                  "the API does not reveal the password; run this on a server of that cluster, as root");
   MK_TRY(mark_password_shown(options));
-  return ShownPassword{*password, sealed.outdated};
+  return *password;
 }
 
 rt::Task<Result<api::Json>> describe_password(const Run& run) {
   const instance::Options& options = run.server.options;
   MK_CO_TRY(check_backups_on(options));
   MK_CO_TRY(co_await fetch_shared_password(run));
-  MK_CO_ASSIGN(const ShownPassword shown,
+  MK_CO_ASSIGN(const std::string password,
                co_await run.blocking([options] { return tried_password(options); }));
-  const std::string sealed = pki::seal(run.server.files.encryption_key(), shown.password, kSealedAnswer);
-  co_return api::record::encode(
-      PasswordAnswer{base64_encode(sealed), shown.outdated, options.backup_destinations});
+  const std::string sealed = pki::seal(run.server.files.encryption_key(), password, kSealedAnswer);
+  co_return api::record::encode(PasswordAnswer{base64_encode(sealed), options.backup_destinations});
 }
 
 }  // namespace mk::backup

@@ -49,9 +49,10 @@ struct SealedCredentials {
   }
 };
 
-// The file has the digest of what the destination has last got from this server.
-std::string digest_path(const instance::Options& options, const std::string& address) {
-  return options.paths().backup() + "/credentials-" + pki::sha256_hex(address).substr(0, 16);
+// The file has the digest of what this server has last given to a place: an address, or one of its disks.
+std::string digest_path(const instance::Options& options, const std::string& address,
+                        const std::string& disk = "") {
+  return options.paths().backup() + "/credentials-" + pki::sha256_hex(address + " " + disk).substr(0, 16);
 }
 
 struct PresentCredentials {
@@ -101,24 +102,52 @@ Result<SealedCredentials> open_credentials_file(const Catalog& catalog) {
   return api::record::parse<SealedCredentials>(*text, own_data(8));
 }
 
-// A destination without backups needs nothing. The first backup of this server reaches any other one.
-rt::Task<Result<void>> update_destination(const Run& run, std::string address) {
+rt::Task<Result<void>> update_present_disk(const Run& run, std::string address, std::string digest) {
+  const instance::Options& options = run.server.options;
+  MK_CO_ASSIGN(Ledger ledger, co_await open_ledger(run, address));
+  if (ledger.manifests.empty()) co_return write_file(digest_path(options, address), digest, 0600);
+  // A restored site without a schedule is a trial, whose removals must not reach the original's record.
+  const bool is_restored = ledger.manifests.back().cluster != run.server.files.cluster_id;
+  const bool is_trial = is_restored && options.backup_schedule_cron.empty() &&
+                        !is_retired(options, ledger.catalog.destination().passwords().back());
+  co_return is_trial ? write_file(digest_path(options, address), digest, 0600)
+                     : co_await save_credentials(run, ledger);
+}
+
+enum class Delivery { kComplete, kDiskAway };
+
+// At first a server assumes that an address is current, because its next backup will make it so.
+rt::Task<Result<Delivery>> update_destination(const Run& run, std::string address) {
   const instance::Options& options = run.server.options;
   MK_CO_ASSIGN(const PresentCredentials present, present_credentials(run.server));
-  const std::string saved = read_file(digest_path(options, address)).value_or("");
-  if (saved == present.digest) co_return ok();
-  MK_CO_ASSIGN(const auto records, co_await read_records(run, true));
-  const bool has_backups = std::ranges::any_of(records, [&address](const DestinationRecord& each) {
-    return each.address == address && !each.backups.empty();
+  MK_CO_ASSIGN(auto records, co_await read_records(run, true));
+  std::erase_if(records, [&address](const DestinationRecord& each) {
+    return each.address != address || each.backups.empty();
   });
-  if (saved.empty() || !has_backups)
-    co_return write_file(digest_path(options, address), present.digest, 0600);
-  MK_CO_ASSIGN(Ledger ledger, co_await open_ledger(run, address));
-  if (ledger.manifests.empty()) co_return ok();
-  // A restored site without a schedule is a trial, whose removals must not reach the original's record.
-  const bool is_trial =
-      options.backup_schedule_cron.empty() && ledger.manifests.back().cluster != run.server.files.cluster_id;
-  co_return is_trial ? ok() : co_await save_credentials(run, ledger);
+  const auto saved = read_file(digest_path(options, address));
+  if (!saved.ok()) MK_CO_TRY(write_file(digest_path(options, address), present.digest, 0600));
+  if (saved.ok() && *saved != present.digest)
+    MK_CO_TRY(co_await update_present_disk(run, address, present.digest));
+  Delivery out = Delivery::kComplete;
+  if (records.size() < 2) co_return out;
+  // Several disks take turns at this address, and each gets the news when it returns.
+  const std::string mounted = co_await run.blocking([address] {
+    return Destination::temporary(DestinationAddress::parse(address).value_or(DestinationAddress()).path, "")
+        .disk()
+        .second;
+  });
+  for (const DestinationRecord& each : records) {
+    if (each.file_system.empty() ||
+        read_file(digest_path(options, address, each.file_system)).value_or("") == present.digest)
+      continue;
+    if (each.file_system != mounted) {
+      out = Delivery::kDiskAway;
+      continue;
+    }
+    MK_CO_TRY(co_await update_present_disk(run, address, present.digest));
+    MK_CO_TRY(write_file(digest_path(options, address, mounted), present.digest, 0600));
+  }
+  co_return out;
 }
 
 }  // namespace
@@ -162,12 +191,15 @@ rt::Task<> keep_saving_credentials(const Server& server) {
     Activity unseen;
     const Run run{server, unseen};
     Result<void> outcome = co_await fetch_shared_password(run);
-    for (const std::string& address : server.options.backup_destinations)
-      if (auto updated = co_await update_destination(run, address); !updated.ok())
-        outcome = std::move(updated).error().wrap(address);
+    bool awaits_disk = false;
+    for (const std::string& address : server.options.backup_destinations) {
+      auto updated = co_await update_destination(run, address);
+      awaits_disk = awaits_disk || updated.value_or(Delivery::kComplete) == Delivery::kDiskAway;
+      if (!updated.ok()) outcome = std::move(updated).error().wrap(address);
+    }
     work.record(outcome);
     if (outcome.ok()) retry = first_retry;
-    if (!news->has_any && outcome.ok()) co_await news->arrived.wait();
+    if (!news->has_any && outcome.ok() && !awaits_disk) co_await news->arrived.wait();
     if (!news->has_any) co_await clock.wait_until(news->arrived, clock.mono() + retry.next());
     co_await clock.sleep_for(kSettling);
   }

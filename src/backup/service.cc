@@ -70,7 +70,8 @@ class BackupService : public Service {
       status_.report(started_, now());
       co_return changed;
     }
-    if (call.method == "POST" && (call.rest == "list" || call.rest == "password" || call.rest == "cancel"))
+    if (call.method == "POST" &&
+        (call.rest == "list" || call.rest == "sealed-password" || call.rest == "cancel"))
       co_return add_job({std::move(call.rest), {}}, true);
     // A server of an earlier release would ignore a field that asks for a dry run, but it refuses this verb.
     if (call.method == "POST" && call.rest.starts_with("plan-") && is_volume_verb(call.rest.substr(5)))
@@ -194,9 +195,9 @@ class BackupService : public Service {
     const std::string& verb = job->request.verb;
     job->request.has_begun = true;
     job->result = co_await rt::contain("backup", "job",
-                                       verb == "list"       ? describe_backups(run)
-                                       : verb == "password" ? describe_password(run)
-                                                            : cancel_jobs(run));
+                                       verb == "list"              ? describe_backups(run)
+                                       : verb == "sealed-password" ? describe_password(run)
+                                                                   : cancel_jobs(run));
     job_ended_.notify_all();
     status_.report(started_, now());
   }

@@ -61,6 +61,27 @@ std::vector<DestinationRecord> marked_records(const AllBackups& all) {
   return out;
 }
 
+// The password shows that the keys in these backups were replaced, and only a server or a destination that
+// was there has the new ones.
+Result<void> check_knows_rotation(const instance::Options& options, const AllBackups& all,
+                                  const Choice& choice) {
+  const auto has_missed = [&options](const Located& each) {
+    return has_missed_change(options, each.catalog.destination());
+  };
+  if (file_exists(options.paths().revocations()) || !std::ranges::all_of(all.backups, has_missed))
+    return ok();
+  const std::string why =
+      "the destination was away during `mk certificate rotate-ca`, so its backups bring the earlier keys and "
+      "credentials back";
+  if (choice.number == 0)
+    return Error(Reason::kConflict,
+                 fmt::format("{}. Restore from another destination. If there is none, add --number {}, and "
+                             "repeat \"After a leak\" of the manual before you open the network",
+                             why, all.backups.front().backup.number));
+  fmt::print("warning: {}. Repeat \"After a leak\" of the manual before you open the network\n", why);
+  return ok();
+}
+
 struct DownloadedSite {
   Manifest manifest;
   Destination destination;
@@ -81,6 +102,7 @@ Result<DownloadedSite> download_site(const instance::Options& options, const Cho
   if (all.backups.empty())
     return Error(Reason::kNotFound, join(options.backup_destinations, " and ") +
                                         " holds no backup; check the path, and that its disk is mounted");
+  MK_TRY(check_knows_rotation(options, all, choice));
   const auto found =
       std::ranges::find_if(all.backups, [&choice](const Located& each) { return each.backup.fits(choice); });
   if (found == all.backups.end())

@@ -282,8 +282,8 @@ int run_quiet_job(const AdminFlags& flags, const std::string& verb, const api::J
 }
 
 int print_password(const AdminFlags& flags, const std::vector<std::string>& own_arguments, bool is_json) {
-  std::optional<backup::ShownPassword> local;
-  const auto answer = ask_or_read(flags, own_arguments, "password", [&]() -> Result<api::Json> {
+  std::optional<std::string> local;
+  const auto answer = ask_or_read(flags, own_arguments, "sealed-password", [&]() -> Result<api::Json> {
     MK_ASSIGN(local, backup::show_password(flags.options()));
     return api::Json();
   });
@@ -292,10 +292,7 @@ int print_password(const AdminFlags& flags, const std::vector<std::string>& own_
   if (!shown.ok()) return fail("backup", shown.error());
   // The server ends the finding BackupPasswordNotSaved with its next report, which this request causes.
   if (!local) (void)ask_server(flags.kubeconfig(), Question{"GET", "/mk/v1/backup"});
-  for (const std::string& address : shown->outdated)
-    fmt::print(stderr, "warning: {} has the earlier password until its next backup, so keep that one too\n",
-               terminal_text(address));
-  const std::string& password = shown->password;
+  const std::string& password = *shown;
   if (is_json)
     print_json(api::JsonObject{{"password", password}});
   else

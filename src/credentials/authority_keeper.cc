@@ -115,6 +115,7 @@ rt::Task<> AuthorityKeeper::replace_in_time(std::function<bool()> leads) {
 rt::Task<Result<api::Json>> AuthorityKeeper::operate(apiserver::OperationCall call, bool has_witness) {
   if (call.method != "POST" || !call.rest.empty())
     co_return Error(Reason::kMethodNotAllowed, "CAs are replaced with POST");
+  if (!secret_) co_return Error(Reason::kServiceUnavailable, "this server is starting; try again");
   const bool retire = api::flag(call.body, "retire");
   if (retire && files_.ca.older.empty() && !files_.trusts_imported_cas())
     co_return Error(Reason::kConflict, "there is no earlier CA to retire");

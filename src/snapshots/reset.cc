@@ -155,6 +155,7 @@ Result<void> learn_credentials(const instance::Options& options, const LaterCred
 // The next start applies what this server knows to be revoked (node/revocation_keeper.h).
 Result<void> restore_credentials(instance::Options& options, const Unpacked& unpacked) {
   const instance::DataDirectory paths = options.paths();
+  const bool was_server = file_exists(paths.revocations());
   for (const LaterCredentials& each : unpacked.later) MK_TRY(learn_credentials(options, each));
   const auto revoked = instance::read_revocations(paths);
   const bool keeps_tokens = revoked.ok() && revoked->tokens_revision > unpacked.revision && has_token(paths);
@@ -163,16 +164,24 @@ Result<void> restore_credentials(instance::Options& options, const Unpacked& unp
   options.token.clear();  // it has opened the snapshot, and may be a rotated one
   MK_TRY(keeps_tokens ? write_file(paths.newer_tokens_mark(), "", 0600)
                       : remove_tree(paths.newer_tokens_mark()));
-  if (revoked.ok()) {
-    std::puts("The nodes, tokens, kubeconfigs and keys that this server knows to be revoked stay revoked.");
-    return write_file(paths.restored_mark(), "", 0600);
+  constexpr char kCommands[] =
+      "`mk node remove`, `mk token rotate`, `mk token delete`, `mk kubeconfig revoke` and `mk certificate` "
+      "command";
+  if (!revoked.ok()) {
+    fmt::print(
+        "This machine has no record of what was revoked after the snapshot was saved, so those credentials "
+        "work again.\nRepeat each {} since then.\n",
+        kCommands);
+    return ok();
   }
-  std::puts(
-      "This machine has no record of what was revoked after the snapshot was saved, so those credentials "
-      "work again.\n"
-      "Repeat each `mk node remove`, `mk token rotate`, `mk token delete`, `mk kubeconfig revoke` and `mk "
-      "certificate` command since then.");
-  return ok();
+  if (was_server)
+    std::puts("The nodes, tokens, kubeconfigs and keys that this server knows to be revoked stay revoked.");
+  else
+    fmt::print(
+        "The credentials that were revoked while the destination was connected stay revoked.\nIf its disk "
+        "was unplugged, repeat each {} since then.\n",
+        kCommands);
+  return write_file(paths.restored_mark(), "", 0600);
 }
 
 Result<void> record_former_id(const instance::DataDirectory& paths, const std::string& id) {

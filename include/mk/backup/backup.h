@@ -2,7 +2,6 @@
 
 #include <cstdint>
 #include <string>
-#include <vector>
 
 #include "mk/api/json.h"
 #include "mk/instance/options.h"
@@ -18,14 +17,10 @@ Result<void> check_settings(const instance::Options& options);
 Result<restic::Repository> repository_of(const instance::Options& options, const std::string& address,
                                          const std::string& name);
 
-struct ShownPassword {
-  std::string password;
-  std::vector<std::string> outdated = {};  // the destinations that still have a retired password
-};
 // Returns the password after it has tried it, and records that the operator has seen it.
-Result<ShownPassword> show_password(const instance::Options& options);
-// The same for a server's answer to the job `password`, which only the key on a server's disk opens.
-Result<ShownPassword> unseal_password(const instance::Options& options, const api::Json& answer);
+Result<std::string> show_password(const instance::Options& options);
+// The same for a server's answer to the job `sealed-password`, which only the key on a server's disk opens.
+Result<std::string> unseal_password(const instance::Options& options, const api::Json& answer);
 
 // {"items": [...], "errors": [...]}. The oldest backup is first, with number, time, server, volumes, bytes,
 // problems and destination. Only a running server knows their state.

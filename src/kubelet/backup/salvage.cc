@@ -94,6 +94,16 @@ Result<std::set<std::string>> remove_incomplete(const std::string& tree,
   return out;
 }
 
+// There are none if they would not fit into a command line.
+std::optional<std::vector<std::string>> exclusion_flags(const std::set<std::string>& paths) {
+  std::vector<std::string> out;
+  std::size_t bytes = 0;
+  for (const std::string& path : paths)
+    bytes += out.emplace_back("--exclude=" + restic::pattern_of(path)).size();
+  if (bytes > kExclusionBytesMax) return std::nullopt;
+  return out;
+}
+
 LostFiles summarize_losses(const std::set<std::string>& paths) {
   LostFiles out{std::ssize(paths)};
   for (const std::string& path : paths)
@@ -144,14 +154,11 @@ Result<LostFiles> restore_readable(const restic::Restic& program, const std::str
                                    const std::string& tree, const RestoreAttempt& attempt) {
   std::set<std::string> excluded, failed;
   for (int count = 0; count < kSalvageAttempts; ++count) {
-    std::vector<std::string> flags;
-    std::size_t bytes = 0;
-    for (const std::string& path : excluded)
-      bytes += flags.emplace_back("--exclude=" + restic::pattern_of(path)).size();
-    if (bytes > kExclusionBytesMax) return damage("too many files have lost their content");
+    auto flags = exclusion_flags(excluded);
+    if (!flags) return damage("too many files have lost their content");
     restic::RestoreErrors errors;
     const auto read_error = [&errors](std::string_view line) { errors.read(line); };
-    const auto done = attempt(program.with_error_reader(read_error), std::move(flags));
+    const auto done = attempt(program.with_error_reader(read_error), std::move(*flags));
     if (done.ok()) return summarize_losses(excluded);
     const Error cause = explain_failure(program, errors, done.error());
     if (!is_damage(cause)) return cause;
@@ -166,8 +173,10 @@ Result<LostFiles> restore_readable(const restic::Restic& program, const std::str
     if (std::exchange(failed, errors.paths()) != errors.paths()) continue;
     if (failed.contains("/") || failed.contains("/data")) return damage("its list of files is lost");
     MK_ASSIGN(auto removed, remove_incomplete(tree, errors));
-    // restic compares the files with the backup only in an attempt that has no error.
+    // restic compares the files with the backup only in an attempt that has no error. If there can be no
+    // such attempt, the files whose every part has passed its checksum are still better than none.
     excluded.merge(removed);
+    if (!exclusion_flags(excluded)) return summarize_losses(excluded);
   }
   return Error(Reason::kServiceUnavailable,
                "each attempt fails on other files, so the destination is unreliable");

@@ -80,7 +80,7 @@ class Disks(BackupCase):
         listed = json.loads(shell(cluster, laptop.format("list -o json")).stdout)["items"]
         self.assertEqual([(each["number"], each["destination"]) for each in listed], [(1, str(first)), (3, str(second))])
         self.assertIn("on a server", self.refusal(cluster, laptop.format("password")))
-        for verb in ("list", "password", "change-password", "cancel", "accept-loss"):
+        for verb in ("list", "sealed-password", "change-password", "cancel", "accept-loss"):
             answer = cluster.api.request("POST", "/mk/v1/backup/" + verb, {}, headers={"Impersonate-User": "tenant"})
             self.assertEqual(answer.status, 403)
 

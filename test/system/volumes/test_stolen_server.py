@@ -123,7 +123,7 @@ class StolenServer(BackupCase):
 
         # Neither the API, a snapshot nor the record reveals a key.
         snapshot = re.search(r"file://(\S+)", shell(cluster, "mk snapshot save").stdout)[1]
-        job = cluster.api.request("POST", "/mk/v1/backup/password", {}).json["id"]
+        job = cluster.api.request("POST", "/mk/v1/backup/sealed-password", {}).json["id"]
         answer = eventually(lambda: cluster.api.get("/mk/v1/backup/" + job).get("result"))
         texts = [base64.b64decode(value) for each in cluster.api.get(SECRETS)["items"] for value in each.get("data", {}).values()]
         texts += [json.dumps(answer).encode(), record.read_bytes(), pathlib.Path(snapshot).read_bytes()]
@@ -136,3 +136,26 @@ class StolenServer(BackupCase):
         new.agent = False
         shell(new, restore)
         self.assertEqual(thief.access(new.start()), {"admin", "token", "agent-token", *thief.tokens} - {"kubeconfig"})
+
+    def test_the_new_password_opens_a_disk_that_was_away_and_the_disk_catches_up(self):
+        destination = self.directory()
+        cluster = self.machine({"backup-destination": destination, "backup-schedule-cron": ""}).with_clock()
+        cluster.agent = False
+        cluster.start()
+        for size in ("200m", "300m"):  # The second disk hides the first.
+            cluster.host.run("mount", "-t", "tmpfs", "-o", "size=" + size, "disk", destination)
+            self.back_up(cluster)
+            if size == "200m":
+                cluster.host.run("cp", "-a", destination, f"{cluster.host.folder}/away")
+        shell(cluster, "mk certificate rotate-ca")
+        password = shell(cluster, "mk backup password").stdout
+
+        new, restore = self.restore(f"{cluster.host.folder}/away", password)
+        self.assertIn("add --number 1", self.refusal(new, restore))
+        self.assertIn("After a leak", shell(new, restore + "--number 1").stdout)
+
+        def has_record():
+            return cluster.host.run("test", "-e", destination + "/site.1000/credentials", check=False).returncode == 0
+        cluster.clock.hurry(has_record)
+        cluster.host.run("umount", destination)
+        cluster.clock.hurry(has_record)
