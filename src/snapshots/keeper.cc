@@ -239,8 +239,8 @@ Result<std::shared_ptr<DiskGrant>> SnapshotKeeper::make_room(const Places& place
   auto room = std::make_shared<DiskGrant>(places.folder(), Reserve::kStore, "the snapshot");
   const auto granted = room->request(static_cast<std::int64_t>(size));
   if (granted.ok()) return room;
-  return Error(Reason::kServiceUnavailable, "no snapshot was saved: " + granted.error().message() +
-                                                "; free disk space, or choose another --snapshot-dir");
+  return Error(Reason::kServiceUnavailable,
+               "no snapshot was saved: " + granted.error().message() + "; free some space");
 }
 
 Result<Snapshot> SnapshotKeeper::finish(Job job, const std::string& copy, std::int64_t now) {

@@ -182,7 +182,7 @@ class Snapshots(unittest.TestCase):
         cluster.start().api.create(MAPS, {"metadata": {"name": "before"}})
         cluster.kill()
         cluster.host.run("sh", "-c", 'rm -f "$0/server/db/disk-reserve"; cat /dev/zero > "$0/filler"', cluster.data, check=False)
-        self.assertIn("full; free some space", run(cluster.start(), "snapshot", "save", check=False).stderr)
+        self.assertRegex(run(cluster.start(), "snapshot", "save", check=False).stderr, "has 0 KiB free.*; free some space")
         cluster.host.run("rm", cluster.data + "/filler")
         eventually(lambda: cluster.api.request("POST", MAPS, {"metadata": {"name": "after"}}).status in (201, 409), 30, "a write")
         run(cluster, "snapshot", "save")
