@@ -13,14 +13,13 @@ from test_released_data import RELEASED
 from test_snapshots import run, saved_name
 
 
-def replace_in_state(source, target, old, new):
-    """Writes a copy of an uncompressed snapshot with another state and valid checksums."""
+def change_state(source, target):
+    """Writes a copy of a snapshot with another state and valid checksums."""
     with open(source, "rb") as opened:
         whole = opened.read()
     length = int.from_bytes(whole[-16:-8], "little")
     state, facts = whole[:-48 - length], json.loads(whole[-48 - length:-48])
-    assert old in state
-    state = state.replace(old, new)
+    state = bytes([state[0] ^ 1]) + state[1:]
     text = json.dumps({**facts, "sha256": hashlib.sha256(state).hexdigest()}).encode()
     with open(target, "wb") as opened:
         opened.write(state + text + hashlib.sha256(text).digest() + len(text).to_bytes(8, "little") + whole[-8:])
@@ -38,7 +37,7 @@ class SnapshotAuthentication(unittest.TestCase):
         saved = os.path.join(cluster.data, "server", "snapshots", saved_name(run(cluster, "snapshot", "save")))
         cluster.stop()
         modified = os.path.join(cluster.host.folder, "modified")
-        replace_in_state(saved, modified, b"original-name", b"modified-name")
+        change_state(saved, modified)
         self.assertIn("was modified after it was saved", run(cluster, "snapshot", "restore", modified, check=False).stderr)
         self.assertNotIn("not authenticated", run(cluster, "snapshot", "restore", saved).stderr)
         cluster.start().api.get("/api/v1/namespaces/default/configmaps/original-name")
