@@ -28,7 +28,7 @@ MODE=root REASON="" API_PORT=6443 KUBELET_PORT=10250 NODE_PORT=30080 REGISTRY_PO
 step() { printf '==> %s\n' "$*"; }
 fail() { printf 'quickstart: %s\n' "$*" >&2; exit 1; }
 
-mk_is_running() { is_running "$STATE/mk.pid" "$LAST"; }
+mk_is_running() { is_running "$STATE/mk.pid"; }
 
 # The real kubectl where there is one.
 kubectl_command() {
@@ -370,10 +370,9 @@ clean_machine() {
   step "all is gone but the files; for a fresh start, which deletes the volumes too: rm -rf --one-file-system $state /etc/mk/mk.yaml"
 }
 
-# Earlier versions of the script marked neither the data directory nor their registries.yaml.
 has_foreign_data() {
   [ -e /var/lib/mk/server ] || [ -e /var/lib/mk/agent ] || return 1
-  [ ! -e /var/lib/mk/quickstart ] && { ! has_own_registries || grep -qxF "$OWN_MARK" "$REGISTRIES"; }
+  [ ! -e /var/lib/mk/quickstart ]
 }
 
 # Prints which other cluster has this machine. The script would apply the guestbook to that cluster, and --down would kill its pods.

@@ -77,8 +77,7 @@ MANAGED_KEYS = {
     "mk.io/local-path-keep": ("PersistentVolume annotation", "the node sets the directory aside instead of deleting it"),
     "mk.io/local-path-leftovers": ("Node annotation", "directories of the node that belong to no PersistentVolume"),
     "mk.io/local-path-node": ("PersistentVolume label", "the node that has the volume's directory"),
-    "mk.io/local-path-quota": ("PersistentVolume and Node annotation",
-                               "a project quota holds the volume to its capacity; the node's kubelet obeys that"),
+    "mk.io/local-path-quota": ("PersistentVolume annotation", "a project quota holds the volume to its capacity"),
     "mk.io/mirror": ("PersistentVolume annotation and finalizer",
                      "the [record](../../src/mirror/README.md#the-record) "
                      "of a mirrored volume; its nodes have not removed it yet"),

@@ -16,15 +16,11 @@ record_process() {
   identity_of "$2" > "$1.identity"
 }
 
-# Whether the process in pid file $1 still runs. Earlier versions of the script recorded no identity; then it must run the program $2.
+# Whether the process in pid file $1 still runs.
 is_running() {
   local pid
   pid=$(cat "$1" 2>/dev/null) || return 1
-  if [ -s "$1.identity" ]; then
-    [ "$(identity_of "$pid")" = "$(cat "$1.identity")" ]
-  else
-    [ -x "$2" ] && [ "$(readlink "/proc/$pid/exe" 2>/dev/null | sed 's/ (deleted)$//')" = "$(readlink -f "$2")" ]
-  fi
+  [ -s "$1.identity" ] && [ "$(identity_of "$pid")" = "$(cat "$1.identity")" ]
 }
 
 # TERM, then KILL after 25 s.
@@ -44,7 +40,7 @@ start_registry() {
   local folder=$1 port=$2 waited=0 program
   program=$(command -v docker-registry)
   mkdir -p "$folder/storage"
-  is_running "$folder/registry.pid" "$program" && return 0
+  is_running "$folder/registry.pid" && return 0
   cat > "$folder/registry.yml" <<END
 version: 0.1
 log: {level: warn, accesslog: {disabled: true}}
@@ -54,7 +50,7 @@ END
   setsid "$program" serve "$folder/registry.yml" > "$folder/registry.log" 2>&1 < /dev/null &
   record_process "$folder/registry.pid" $!
   until curl -sf -o /dev/null "http://127.0.0.1:$port/v2/"; do
-    if [ "$waited" -ge 100 ] || ! is_running "$folder/registry.pid" "$program"; then
+    if [ "$waited" -ge 100 ] || ! is_running "$folder/registry.pid"; then
       echo "docker-registry does not start; see $folder/registry.log" >&2
       return 1
     fi
@@ -64,6 +60,6 @@ END
 }
 
 stop_registry() {
-  is_running "$1/registry.pid" "$(command -v docker-registry)" || return 0
+  is_running "$1/registry.pid" || return 0
   stop_process "$1/registry.pid"
 }

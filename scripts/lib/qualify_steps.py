@@ -12,10 +12,6 @@ ROOT = Path(__file__).resolve().parents[2]
 ARCHITECTURES = ("amd64", "arm64", "arm")
 RELEASE_URL = "http://10.0.2.100/release"  # where the virtual machines find it
 DEV = "scripts/build.sh dev mk"
-FIRST = "68344e7"  # the first release, which has no Plans
-MK_1 = "42f3913b"  # v1.37.3+mk.1, which has upgrade tests of its own
-MK_2 = "67bfab3c"  # v1.37.3+mk.2, which has such tests too
-MK_3 = "abd65d31"  # v1.37.3+mk.3, the last release without a trash
 UPGRADE_TESTS = "test_previous_release test_rolling_upgrade UpgradedStorage UpgradedNode TrashAcrossReleases"
 SYSTEM = "/usr/bin/python3 test/system/run.py"
 # Tests that the local kernel may leave out.
@@ -65,26 +61,14 @@ def unit_tests(build: str) -> str:
 
 
 def tests(folder: Path, previous: str, minutes: int) -> list[Step]:
-    def build_release(name: str, commit: str) -> Step:
-        clone = shlex.quote(str(folder / name))
-        return Step(name, 6, f"rm -rf {clone}; git clone --quiet --no-checkout . {clone}; cd {clone}; "
-                             f"git checkout --quiet --detach {commit}; {DEV}", obstacle=needs_nothing)
-
-    other, first, mk_1, mk_2, mk_3 = (f"MK_OTHER_RELEASE={shlex.quote(str(folder / name))}/build/dev/mk"
-                                      for name in ("previous", "first", "mk.1", "mk.2", "mk.3"))
+    clone = shlex.quote(str(folder / "previous"))
+    other = f"MK_OTHER_RELEASE={clone}/build/dev/mk"
     asan = "scripts/build.sh asan mk"
     fuzz_seconds = max(1, 2 * 60 * minutes // len(list(ROOT.glob("src/**/*_fuzz.cc"))))  # two targets run at a time
     return [
-        build_release("previous", previous),
+        Step("previous", 6, f"rm -rf {clone}; git clone --quiet --no-checkout . {clone}; cd {clone}; "
+                            f"git checkout --quiet --detach {previous}; {DEV}", obstacle=needs_nothing),
         Step("upgrade", 4, f"{DEV}; {other} {SYSTEM} {UPGRADE_TESTS}", ("previous",)),
-        build_release("first", FIRST),
-        Step("agent-first", 2, f"{DEV}; {first} {SYSTEM} EarlierAgent", ("first",)),
-        build_release("mk.1", MK_1),
-        Step("upgrade-mk.1", 4, f"{DEV}; {mk_1} {SYSTEM} test_previous_release", ("mk.1",)),
-        build_release("mk.2", MK_2),
-        Step("upgrade-mk.2", 4, f"{DEV}; {mk_2} {SYSTEM} test_previous_release test_rolling_upgrade", ("mk.2",)),
-        build_release("mk.3", MK_3),
-        Step("upgrade-mk.3", 4, f"{DEV}; {mk_3} {SYSTEM} {UPGRADE_TESTS}", ("mk.3",)),
         Step("lint", 12, f"scripts/install_packages.sh unit lint; {DEV} mk_test_pch; MK_LINT=all scripts/lint.sh"),
         Step("long-unit", 16, f"{DEV} unit_tests; export MK_SEEDS=200 UNIT_LONG=1 UNIT_SECONDS=3600; {unit_tests('dev')}"),
         Step("long-system", 25, f"{DEV}; {other} {SYSTEM} --only-long --skip differential.Whole --skip test_pairs "

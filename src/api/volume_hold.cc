@@ -44,6 +44,7 @@ Object with_hold(const Object& volume, const Hold& hold) {
   Json json = record::encode(hold);
   set(json, "version", kHoldVersion);
   write(kOperation, hold.uid.empty() ? "" : to_json(json));
+  // v1.37.3+mk.5 cancels an operation whose volume lacks this annotation.
   write(kRestore, hold.mode == HoldMode::kNone || hold.is_withdrawn ? "" : record::name_of(hold.mode));
   write(kMoveFrom, hold.from);
   write(kMoveTo, hold.to);

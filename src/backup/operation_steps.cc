@@ -126,10 +126,7 @@ class StepWork {
 
   rt::Task<Result<void>> copy_while_running() {
     MK_CO_TRY(co_await save(NodeAction::kSave));
-    MK_CO_ASSIGN(const api::Object node,
-                 co_await run_.server.admin.get(api::resources::kNodes, api::Key("", item_.node)));
-    if (item_.has_source() && has_capability(node, capability::kMoveComparesContent))
-      MK_CO_TRY(co_await ask(item_.node, NodeAction::kDownload));
+    if (item_.has_source()) MK_CO_TRY(co_await ask(item_.node, NodeAction::kDownload));
     co_return ok();
   }
 
@@ -215,7 +212,7 @@ class StepWork {
         !operation_.spec.skips_checks && (operation_.spec.is_move() || operation_.spec.node.empty());
     restic::Outcome outcome = (co_await run_.on_node(node, job, {entry_of(item_)}, destination)).front();
     if (!outcome.error.empty()) {
-      const std::string advice = co_await advice_after(outcome);
+      const std::string advice = advice_after(outcome);
       co_return Error(Reason::kServiceUnavailable, outcome.error + advice);
     }
     if (operation_.spec.is_partial) {
@@ -226,17 +223,14 @@ class StepWork {
   }
 
   // A claim that this operation has created under another name would be in the way of the next one.
-  rt::Task<std::string> advice_after(restic::Outcome outcome) {
+  std::string advice_after(const restic::Outcome& outcome) const {
     const volumes::OperationSpec& spec = operation_.spec;
-    if (spec.type != OperationType::kRestore) co_return "";
-    const auto node = co_await run_.find_node(item_.node);
-    if (spec.is_partial && node.ok() && *node && !has_capability(*node, capability::kPartialRestores))
-      co_return "; node " + item_.node + " must be upgraded for --partial";
-    if (outcome.defect.empty()) co_return "";
+    if (spec.type != OperationType::kRestore) return "";
+    if (outcome.defect.empty()) return "";
     const bool is_beside = !(spec.to_ns + spec.to_claim).empty();
-    co_return fmt::format(". Restore the claim {}with an earlier --number{}",
-                          is_beside ? "under a new name, " : "with --in-place, and ",
-                          spec.is_partial ? "" : ", or with --partial for the files that can be read");
+    return fmt::format(". Restore the claim {}with an earlier --number{}",
+                       is_beside ? "under a new name, " : "with --in-place, and ",
+                       spec.is_partial ? "" : ", or with --partial for the files that can be read");
   }
 
   // Deletes the pods that the node names, until it names none.

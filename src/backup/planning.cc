@@ -16,8 +16,10 @@
 #include "mk/base/disk_space.h"
 #include "mk/base/ids.h"
 #include "mk/base/real_path.h"
+#include "mk/base/release.h"
 #include "mk/base/strings.h"
 #include "mk/base/terminal_text.h"
+#include "mk/base/version.h"
 #include "mk/volumes/mirrored.h"
 #include "operation_steps.h"
 #include "operations.h"
@@ -78,14 +80,14 @@ class Planner {
                                                          std::vector<restic::JobItem> items) {
     MK_CO_ASSIGN(const api::Object node, co_await run_.find_node(name));
     run_.show("examining node " + name);
-    if (api::is_ready_node(node) && has_capability(node, capability::kVolumeTrash)) {
+    // A much earlier release has no trash, and can lose data in a move.
+    const std::string_view version = node ? node.text_at("status.nodeInfo.kubeletVersion") : "";
+    if (skips_release(version, kVersion)) co_return skipped_release_error("node " + name, version, kVersion);
+    if (api::is_ready_node(node)) {
       auto outcomes = co_await run_.examine(name, std::move(items));
       if (outcomes.ok()) co_return outcomes;
     }
-    note(node && !has_capability(node, capability::kVolumeTrash)
-             ? "node " + name +
-                   " runs an earlier release: its room is not checked, and it deletes replaced data at once"
-             : "node " + name + " does not answer, so its room is not checked");
+    note("node " + name + " does not answer, so its room is not checked");
     co_return std::vector<restic::Outcome>();
   }
 

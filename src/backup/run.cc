@@ -4,7 +4,6 @@
 
 #include "mk/api/editors/corev1.h"
 #include "mk/api/node_ready.h"
-#include "mk/api/node_release.h"
 #include "mk/api/secrets.h"
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
@@ -125,10 +124,6 @@ rt::Task<Result<void>> follow_node(const Run& run, std::string node, restic::Nod
 Result<void> check_backups_on(const instance::Options& options) {
   if (!options.backup_destinations.empty()) return ok();
   return Error(Reason::kInvalid, "backups are off; set --backup-destination on a server");
-}
-
-bool has_capability(const api::Object& node, Capability capability) {
-  return capability.is_in(api::node_release(node));
 }
 
 std::string Run::now() const {

@@ -9,7 +9,6 @@
 #include "mk/api/resource.h"
 #include "mk/backup/service.h"
 #include "mk/base/ids.h"
-#include "mk/base/release.h"
 #include "mk/restic/node_job.h"
 
 namespace mk::backup {
@@ -79,6 +78,5 @@ struct Run {
 };
 
 Result<void> check_backups_on(const instance::Options& options);
-bool has_capability(const api::Object& node, Capability capability);
 
 }  // namespace mk::backup

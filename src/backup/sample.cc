@@ -30,7 +30,7 @@ rt::Task<Result<void>> check_sample(const Run& run, Ledger& ledger, std::int64_t
     const std::string name(api::volume::data_node(volume));
     if (name.empty()) continue;
     MK_CO_ASSIGN(const api::Object node, co_await run.find_node(name));
-    if (!api::is_ready_node(node) || !has_capability(node, capability::kPartialRestores)) continue;
+    if (!api::is_ready_node(node)) continue;
     run.show("restoring a sample of " + entry.subject());
     const restic::NodeJob job{restic::NodeJob::Action::kSample};
     const auto outcome = (co_await run.on_node(name, job, {entry}, ledger.catalog.destination())).front();

@@ -67,9 +67,6 @@ api::JsonObject given_settings(instance::Options options) {
       out[setting.name] = list != nullptr ? api::Json(api::texts(**list)) : api::text(setting.text(options));
     }
   }
-  // Earlier releases take no list.
-  if (options.backup_destinations.size() == 1)
-    out[kDestinationSetting] = api::text(options.backup_destinations.front());
   return out;
 }
 

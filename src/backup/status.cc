@@ -82,7 +82,7 @@ void add_recorded_problems(const DestinationRecord& record, std::map<std::string
 
 }  // namespace
 
-// The first destination is at the top of the file, where earlier releases read it.
+// The first destination is at the top of the file, and the others are in a list.
 Status::Status(const instance::Options& options) : options_(options) {
   const api::Json json =
       api::parse_json(read_file(status_path(options)).value_or(""), own_data()).value_or(api::Json());

@@ -94,8 +94,6 @@ rt::Task<Result<PresentVolumes>> await_deletions(const Run& run, volumes::Operat
 rt::Task<Result<std::vector<volumes::TrashEntry>>> read_trash(const Run& run, api::Object node,
                                                               volumes::TrashQuery query) {
   if (!api::is_ready_node(node)) co_return Error(Reason::kServiceUnavailable, "it is not Ready");
-  if (!has_capability(node, capability::kVolumeTrash))
-    co_return Error(Reason::kInvalid, "its release of mk has none");
   std::vector<volumes::TrashEntry> out;
   std::size_t bytes = 0;
   for (int page = 0; page < kTrashPagesMax && bytes < kTrashBytesMax; ++page) {
@@ -103,8 +101,7 @@ rt::Task<Result<std::vector<volumes::TrashEntry>>> read_trash(const Run& run, ap
     auto answer = co_await rt::with_timeout(*run.server.process.clock, kTrashPatience,
                                             kubelet->request(net::Request("GET", query.target())));
     if (!answer || !answer->ok() || (*answer)->status != 200)
-      co_return Error(Reason::kServiceUnavailable,
-                      "it does not answer, or has an earlier release and too many entries");
+      co_return Error(Reason::kServiceUnavailable, "it does not answer");
     bytes += (*answer)->body.size();
     MK_CO_ASSIGN(
         const api::Json json,
@@ -130,7 +127,7 @@ rt::Task<> search_nodes(const Run& run, std::vector<api::Object>& nodes, volumes
     run.show(fmt::format("the trash of node {}", node.name()));
     auto entries = co_await read_trash(run, node, query);
     if (!entries.ok()) {
-      const bool may_have_more = (query.id + known).empty() && has_capability(node, capability::kVolumeTrash);
+      const bool may_have_more = (query.id + known).empty();
       (may_have_more ? out.doubts : out.notes)
           .push_back(fmt::format("the trash of node {} was not searched: {}", node.name(),
                                  entries.error().message()));

@@ -1,5 +1,8 @@
 #include "mk/base/release.h"
 
+#include <fmt/format.h>
+
+#include <algorithm>
 #include <array>
 #include <charconv>
 #include <limits>
@@ -38,12 +41,24 @@ bool is_newer_release(std::string_view version, std::string_view than) {
   return left && right && *left > *right;
 }
 
-Release release_of(std::string_view version) {
-  if (is_newer_release(version, "v1.37.3+mk.4")) return Release::kMk5;
-  if (is_newer_release(version, "v1.37.3+mk.3")) return Release::kMk4;
-  if (is_newer_release(version, "v1.37.3+mk.2")) return Release::kMk3;
-  if (is_newer_release(version, "v1.37.3+mk.1")) return Release::kMk2;
-  return is_release_version(version) ? Release::kMk1 : Release::kV1_36;
+bool skips_release(std::string_view version, std::string_view other) {
+  const auto numbers_of = [](std::string_view text) {
+    return release_numbers(text == "v1.36.0+mk1" ? "v1.36.0+mk.1" : text);  // the first release has no dot
+  };
+  const auto left = numbers_of(version), right = numbers_of(other);
+  if (!left || !right) return false;
+  constexpr std::size_t kOwnNumber = 3;
+  const auto [older, newer] = std::minmax(*left, *right);
+  // mk's own number may start again with a new release of Kubernetes.
+  if (newer[kOwnNumber] == 1) return false;
+  return newer[kOwnNumber] != older[kOwnNumber] && newer[kOwnNumber] != older[kOwnNumber] + 1;
+}
+
+Error skipped_release_error(std::string_view who, std::string_view version, std::string_view other) {
+  return Error(Reason::kForbidden,
+               fmt::format("{} runs {}, which cannot run beside {}: only adjacent releases run together; run "
+                           "the install script of the newer release on every machine that lacks it",
+                           who, version.empty() ? "a much earlier release" : version, other));
 }
 
 }  // namespace mk

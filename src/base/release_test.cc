@@ -2,21 +2,9 @@
 
 #include <catch2/catch.hpp>
 #include <string>
-#include <type_traits>
 #include <vector>
 
-#include "mk/base/version.h"
-
 using namespace mk;
-
-namespace {
-
-template <Release kFirst>
-concept IsValidRow = requires {
-  std::bool_constant<Capability(kFirst).is_in(kFirst)>();
-};
-
-}  // namespace
 
 TEST_CASE("releases are ordered by their numbers, after their pre-releases") {
   const std::vector<std::string> versions = {"v1.9.12+mk.7",        "v1.37.3+mk.2",  "v1.37.3+mk.10-rc.2",
@@ -32,18 +20,15 @@ TEST_CASE("releases are ordered by their numbers, after their pre-releases") {
   }
 }
 
-TEST_CASE("a version has the capabilities of its release") {
-  for (const char* version : {"", "v1.36.0+mk1", "v1.37.3", "v1.37.3+mk.1"})
-    CHECK_FALSE(capability::kPlanChannels.is_in(release_of(version)));
-  for (const char* version : {"v1.37.3+mk.2-rc.1", "v1.37.3+mk.2", "v1.37.3+mk.10", "v1.38.0+mk.1"})
-    CHECK(capability::kPlanChannels.is_in(release_of(version)));
-  CHECK(release_of("v1.37.3+mk.2") == Release::kMk2);
-  CHECK(release_of("v1.37.3+mk.4") == Release::kMk4);
-  CHECK(release_of("v1.37.3+mk.5-rc.1") == Release::kMk5);
-  CHECK(release_of(kVersion) == release_of("v9.0.0+mk.1"));
-}
-
-TEST_CASE("a capability that every supported release has does not compile") {
-  CHECK(IsValidRow<Release::kMk3>);
-  CHECK_FALSE(IsValidRow<kOldestDirectUpgrade>);
+TEST_CASE("only a release with another one between is skipped, in either order") {
+  const auto skips = [](const char* version, const char* other) {
+    REQUIRE(skips_release(version, other) == skips_release(other, version));
+    return skips_release(version, other);
+  };
+  for (const char* near :
+       {"v1.37.3+mk.5-rc.1", "v1.37.3+mk.5", "v1.37.3+mk.6", "v1.37.3+mk.7", "v1.38.0+mk.1", "v1.38.0+mk.7"})
+    CHECK_FALSE(skips(near, "v1.37.3+mk.6"));
+  for (const char* far : {"v1.36.0+mk1", "v1.36.0+mk.2", "v1.37.3+mk.4", "v1.37.3+mk.8-rc.1", "v1.38.0+mk.2"})
+    CHECK(skips(far, "v1.37.3+mk.6"));
+  for (const char* foreign : {"", "v1.30.0", "v1.30.0+k3s1"}) CHECK_FALSE(skips(foreign, "v1.37.3+mk.6"));
 }

@@ -4,7 +4,9 @@
 
 #include <algorithm>
 #include "mk/api/upgrade_plan.h"
+#include "mk/base/release.h"
 #include "mk/base/strings.h"
+#include "mk/base/version.h"
 #include "rules.h"
 
 namespace mk::doctor {
@@ -69,6 +71,17 @@ void report_network_problem(const Cluster& cluster, const Json& node, const std:
           : inspect_on("that machine", "mk doctor", "for the command that admits the traffic")));
 }
 
+// The command may be of another release than the cluster, so its own counts only if no server has a Node.
+std::string_view release_of_servers(const Cluster& cluster) {
+  std::string_view newest;
+  for (const Json& node : items(cluster, "nodes")) {
+    if (!api::object(node, "metadata.labels").contains("node-role.kubernetes.io/control-plane")) continue;
+    const std::string_view version = api::str(node, "status.nodeInfo.kubeletVersion");
+    if (newest.empty() || is_newer_release(version, newest)) newest = version;
+  }
+  return newest.empty() ? kVersion : newest;
+}
+
 }  // namespace
 
 Findings unapplied_protections(const std::string& machine, std::string_view lines) {
@@ -83,12 +96,17 @@ Findings unapplied_protections(const std::string& machine, std::string_view line
 
 Findings examine_nodes(const Cluster& cluster) {
   Findings out;
+  const std::string_view release = release_of_servers(cluster);
   for (const Json& node : items(cluster, "nodes")) {
     const std::string name = name_of(node), subject = about("node", node);
     const Json* unapplied = api::object(node, "metadata.annotations").if_contains(api::kUnappliedProtections);
     if (unapplied != nullptr && unapplied->is_string())
       for (Finding& each : unapplied_protections(subject, unapplied->get_string()))
         out.push_back(std::move(each));
+    if (const auto version = api::str(node, "status.nodeInfo.kubeletVersion");
+        skips_release(version, release))
+      out.push_back({subject, "ReleaseSkipped", skipped_release_error("it", version, release).message(),
+                     inspect("mk kubectl get nodes")});
     if (!api::condition_holds(node, "Ready")) {
       out.push_back(not_ready(cluster, node));
       if (keeps_its_pods(cluster, node))

@@ -52,12 +52,6 @@ std::string similar_images(const Cluster& cluster, const std::string& image, con
   return holders.empty() ? "" : "; the image is only on node " + listing(holders);
 }
 
-// A node of an earlier release passes on OpenSSL's words for an answer that is no TLS record.
-bool answers_in_plain_http(std::string_view cause) {
-  return contains(cause, "wrong version number") || contains(cause, "packet length too long") ||
-         contains(cause, "plain HTTP");
-}
-
 std::optional<Explanation> explain_refused_pull(const PodCase& pod, const std::string& cause) {
   const std::string lower = to_lower(cause);
   if (!contains(lower, "unauthorized") && !contains(lower, "denied") && !contains(lower, "credentials"))
@@ -283,7 +277,7 @@ Explanation explain_failed_pull(const PodCase& pod) {
                       {{"/imagePullPolicy"}, "Always", "IfNotPresent", pod.status.name()},
                       conditional("if this pod may use the node's copy, which gets no updates: uses it"))
             .value_or(out.advice);
-  } else if (answers_in_plain_http(cause)) {
+  } else if (contains(cause, "plain HTTP")) {
     out.what += fmt::format(
         "; the registry answers in plain HTTP, which needs this entry in registries.yaml: "
         R"(mirrors: {{"{0}": {{endpoint: ["http://{0}"]}}}})",

@@ -199,7 +199,7 @@ TEST_CASE("A similar name is a decision, because it may be another application's
 
 TEST_CASE("A registry without TLS gets its entry for registries.yaml", "[doctor]") {
   const Finding found = Application{"containers: [{name: c, image: 'nas:5000/shop:1'}]",
-                                    waiting("ErrImagePull", "SSL routines::wrong version number")}
+                                    waiting("ErrImagePull", "the server answers in plain HTTP")}
                             .finding();
   CHECK_THAT(found.what, Contains(R"(mirrors: {"nas:5000": {endpoint: ["http://nas:5000"]}})"));
   CHECK(found.advice.kind == Advice::Kind::kDecision);

@@ -22,8 +22,7 @@
 namespace mk::gateway {
 namespace {
 
-constexpr char kByBridge[] = "bridge", kServerNodes[] = "servers";
-constexpr char kServerLabel[] = "node-role.kubernetes.io/control-plane";
+constexpr char kByBridge[] = "bridge";
 // On the Service: the entry points that gateways have added ports for.
 constexpr char kEntryPointsAnnotation[] = "mk.io/entry-points";
 
@@ -89,9 +88,6 @@ Registration::Registration(client::Client& client, rt::Clock& clock, rt::Random&
     for (const IpAddress& address : api::bridge_addresses(node)) out.push_back(address.str());
     return out;
   });
-  nodes_.add_index(kServerNodes, [](const api::Object& node) {
-    return std::vector<std::string>(node.label(kServerLabel).empty() ? 0 : 1);
-  });
   nodes_.on_change([changed = std::move(changed)](const api::Object& before, const api::Object& after) {
     const auto addresses_of = [](api::corev1::Node node) {
       return std::pair(node.spec().pod_cidrs(), node.status().addresses());
@@ -116,13 +112,6 @@ void Registration::refresh(api::Object service, std::vector<api::Object> slices)
   of_others_ = api::published_addresses(gateways);
   if (api::is_ready_node(node_)) gateways.push_back(node_);
   published_ = api::published_addresses(gateways);
-  // A server of an earlier release has no slice, and would add its address again after each removal.
-  for (const api::Object& server : nodes_.by_index(kServerNodes, "")) {
-    if (!api::is_ready_node(server) || std::ranges::count(gateways, server.name(), &api::Object::name) > 0)
-      continue;
-    for (const auto& address : api::node_addresses(server, "InternalIP"))
-      for (auto* list : {&published_, &of_others_}) list->push_back(address);
-  }
 }
 
 void Registration::add_to(Table& table) {

@@ -6,8 +6,10 @@
 #include "mk/base/files.h"
 #include "mk/base/ids.h"
 #include "mk/base/log.h"
+#include "mk/base/release.h"
 #include "mk/base/retried_work.h"
 #include "mk/base/strings.h"
+#include "mk/base/version.h"
 #include "mk/client/https_client.h"
 #include "mk/instance/health_notes.h"
 #include "mk/instance/network_settings.h"
@@ -109,10 +111,16 @@ rt::Task<Result<void>> verify_by_secret(net::HttpClient& http, std::string url, 
   if (answer.status == 200 &&
       pki::equal_secrets(answer.body, pki::token_proof(secret, pki::Prover::kServer, ca_pem, nonce)))
     co_return ok();
-  co_return Error(
-      Reason::kUnauthorized,
-      url + " does not know this token, or runs a release before v1.37.3+mk.3; check the token, or " +
-          complete);
+  co_return Error(Reason::kUnauthorized, url + " does not know this token; check the token, or " + complete);
+}
+
+// A server of an earlier release would admit this machine. One that hides its version is not refused.
+rt::Task<Result<void>> check_server_release(net::HttpClient& http, std::string url) {
+  MK_CO_ASSIGN(const auto answer, co_await http.request(net::Request("GET", "/version")));
+  const Json json = api::parse_json(answer.body, {limits::kServiceResponse, url}).value_or(Json());
+  const std::string_view version = api::str(json, "gitVersion");
+  if (skips_release(version, kVersion)) co_return skipped_release_error(url, version, kVersion);
+  co_return ok();
 }
 
 // The server's CA, believed only if the token carries its hash, or if the server proves that it has the
@@ -123,6 +131,7 @@ rt::Task<Result<std::string>> fetch_ca(Process& process, std::string url, pki::J
   MK_CO_ASSIGN(auto answer, co_await http->request(std::move(request)));
   if (answer.status != 200)
     co_return Error(Reason::kServiceUnavailable, url + " is not an mk server (it has no /cacerts)");
+  MK_CO_TRY(co_await check_server_release(*http, url));
   if (token.ca_hash.empty()) {
     MK_CO_TRY(co_await verify_by_secret(*http, url, answer.body, token.password));
     co_return std::move(answer.body);
@@ -291,7 +300,7 @@ rt::Task<Result<Membership>> renew_membership(Process& process, const Options& o
     hashes = {pki::ca_hash(membership.ca_pem)};  // of a machine that joined before there were any
   auto renewed =
       co_await apply(options, http, applicant, std::move(hashes), membership.client.certificate_pem);
-  // Servers of earlier versions want the token, and so do others once the Node is deleted or the CA retired.
+  // Servers want the token once the Node is deleted or the CA retired.
   const bool by_token = !renewed.ok() && renewed.error().is(Reason::kUnauthorized) && !options.token.empty();
   if (by_token) co_return co_await apply_by_token(process, options, std::move(applicant));
   co_return renewed;

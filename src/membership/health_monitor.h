@@ -48,9 +48,6 @@ class HealthMonitor : private quorum::ClusterHealth::Environment {
   quorum::Figures figures() const override { return parts_.store.figures(); }
   std::uint32_t local_conditions() const override;
   bool connected(quorum::ServerId id) const override { return parts_.links && parts_.links->connected(id); }
-  bool accepts_health(quorum::ServerId id) const override {
-    return parts_.links && parts_.links->supports(id, capability::kHealthReports);
-  }
   void send(quorum::ServerId to, SharedBytes frame) override { parts_.links->send(to, std::move(frame)); }
 
   rt::Task<> run();

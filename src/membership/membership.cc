@@ -80,7 +80,6 @@ class ServerMembership : public Membership {
   quorum::ReplicatedStore& store() override { return *store_; }
   apiserver::Servers& servers() override { return group_; }
   bool has_other_voters() const override { return group_.has_other_voters(); }
-  Result<void> check_rsa_token_keys() const override { return group_.check_rsa_token_keys(); }
   std::vector<ServerVersion> server_versions() const override { return group_.server_versions(); }
   std::vector<Finding> findings() const override {
     return deleted_nodes_ ? deleted_nodes_->findings() : std::vector<Finding>();

@@ -4,6 +4,7 @@
 
 #include "mk/base/ip.h"
 #include "mk/base/log.h"
+#include "mk/base/release.h"
 #include "mk/base/strings.h"
 #include "mk/base/version.h"
 #include "mk/doctor/doctor.h"
@@ -304,8 +305,6 @@ std::vector<apiserver::ServerInfo> ServerGroup::list() const {
     quorum::Health health;
     consensus_.thread.call([&] {
       server.reachable = server.self || (links_ && links_->connected(server.id));
-      server.reports_health =
-          server.self || (links_ && links_->supports(server.id, capability::kHealthReports));
       health = health_->of(server.id);
     });
     server.serves = health.serves();
@@ -329,7 +328,8 @@ std::optional<apiserver::ServerInfo> ServerGroup::find(std::uint64_t id) const {
 // switched off, so the operator decides about it. An unreachable learner is the remainder of an interrupted
 // join.
 rt::Task<Result<void>> ServerGroup::add(apiserver::ServerInfo server) {
-  if (!quorum::is_witness(server.id) && !find(server.id)) MK_CO_TRY(admit_server(server));
+  if (server.version.empty() || skips_release(server.version, kVersion))
+    co_return skipped_release_error("the joining machine", server.version, kVersion);
   const auto members = list();
   for (const auto& other : members) {
     if (other.peer_address != server.peer_address || find(server.id)) continue;
@@ -345,23 +345,6 @@ rt::Task<Result<void>> ServerGroup::add(apiserver::ServerInfo server) {
   co_return co_await store_->add(std::move(peer));
 }
 
-// False for a server that is unreachable.
-bool ServerGroup::supports(const apiserver::ServerInfo& server, Capability capability) const {
-  bool is_able = server.self;
-  consensus_.thread.call([&] { is_able |= links_ && links_->supports(server.id, capability); });
-  return is_able;
-}
-
-Result<void> ServerGroup::check_rsa_token_keys() const {
-  for (const auto& server : list())
-    if (!server.witness && !supports(server, capability::kRsaTokenKeys))
-      return Error(Reason::kConflict,
-                   "the algorithm changes to RS256 when all servers are reachable and run a release that "
-                   "supports it, which the one at " +
-                       server.peer_address + " does not");
-  return ok();
-}
-
 std::vector<ServerVersion> ServerGroup::server_versions() const {
   std::vector<ServerVersion> out;
   consensus_.thread.call([&] {
@@ -372,24 +355,11 @@ std::vector<ServerVersion> ServerGroup::server_versions() const {
   return out;
 }
 
-// An earlier release would fail every token request with an internal error.
-Result<void> ServerGroup::admit_server(const apiserver::ServerInfo& server) const {
-  if (pki::signing_algorithm(files_.account_keys.signing) != pki::JwtAlgorithm::kRs256 ||
-      capability::kRsaTokenKeys.is_in(release_of(server.version)))
-    return ok();
-  return Error(Reason::kForbidden,
-               "the new server's release cannot sign service account tokens with this cluster's RSA key; "
-               "install " +
-                   std::string(kVersion) + " on the new server");
-}
-
 rt::Task<Result<void>> ServerGroup::admit_witness() {
   for (const auto& server : list()) {
-    if (server.voter && !supports(server, capability::kWitnesses))
-      co_return Error(Reason::kConflict,
-                      "a witness joins when all servers are reachable and run a release that "
-                      "supports witnesses, which the one at " +
-                          server.peer_address + " does not");
+    if (server.voter && !server.reachable)
+      co_return Error(Reason::kConflict, "a witness joins when all servers are reachable, which the one at " +
+                                             server.peer_address + " is not");
   }
   co_return co_await prepare_witness_();
 }

@@ -65,8 +65,6 @@ class ServerGroup : public apiserver::Servers, public quorum::Links {
   Result<void> check_serving() const override;
   bool has_other_voters() const { return has_other_voters_; }  // any thread may ask
   bool is_member() const;
-  // Fails unless every server is known to be able to sign service account tokens with an RSA key.
-  Result<void> check_rsa_token_keys() const;
   std::vector<ServerVersion> server_versions() const;
   bool is_leading() const { return store_->status().leading; }
   std::optional<apiserver::ServerInfo> find(std::uint64_t id) const;
@@ -82,8 +80,6 @@ class ServerGroup : public apiserver::Servers, public quorum::Links {
  private:
   void attach(quorum::ReplicatedStore& store);
   void monitor_health(quorum::ReplicatedStore& store, store::Disk& disk, std::function<bool()> in_safe_mode);
-  bool supports(const apiserver::ServerInfo& server, Capability capability) const;
-  Result<void> admit_server(const apiserver::ServerInfo& server) const;
   rt::Task<Result<void>> admit_witness();
   Result<void> open_links();
   void start_finder();

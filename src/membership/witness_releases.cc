@@ -15,13 +15,13 @@ void WitnessReleases::check(const quorum::PeerLinks& links) {
   for (const quorum::Peer& peer : links.connected_peers()) {
     if (!quorum::is_witness(peer.id)) continue;
     const std::string release = links.version_of(peer.id), id = std::to_string(peer.id);
-    if (!release.empty() && !is_newer_release(kVersion, release)) continue;
+    if (!is_newer_release(kVersion, release)) continue;
     behind.insert(id);
     problems_.report(
         id,
         {"witness " + host_of(peer.address), "WitnessBehind",
-         fmt::format("the witness runs {}, and this server runs {}; a Plan upgrades no witness",
-                     release.empty() ? "an earlier release" : release, kVersion),
+         fmt::format("the witness runs {}, and this server runs {}; a Plan upgrades no witness", release,
+                     kVersion),
          Advice::next_step(
              AdviceStep::on_cluster("mk members"),
              fmt::format("when all servers are up, run the install script of {} on the witness", kVersion))});

@@ -353,7 +353,6 @@ std::vector<FixedChain> fixed_chains(const Facts& facts) {
   return out;
 }
 
-// Earlier releases know the prefix, so they remove these chains from the nat table after a downgrade.
 Chain bucket_of(const Chain& shared, const std::string& service) {
   return {shared.table, fmt::format("MK-SVC-{}-{}", shared.name.substr(3), hash_of(service).front())};
 }

@@ -8,7 +8,6 @@
 #include "mk/api/record.h"
 #include "mk/api/resource.h"
 #include "mk/api/views/corev1.h"
-#include "mk/base/release.h"
 #include "mk/base/strings.h"
 
 namespace mk::registry {
@@ -76,13 +75,11 @@ rt::Task<Result<std::string>> keep_replaced(client::Client& admin, runtime::Push
 
 Result<std::vector<std::string>> check_nodes(const std::vector<api::Object>& nodes,
                                              const std::vector<std::string>& platforms) {
-  std::vector<std::string> unable, earlier, out;
+  std::vector<std::string> unable, out;
   std::set<std::string> needed;
   for (const api::Object& node : nodes) {
     const auto info = api::corev1::Node(node).status().node_info();
     const std::string architecture(info.architecture());
-    if (!capability::kPushedImages.is_in(release_of(info.kubelet_version())))
-      earlier.emplace_back(node.name());
     if (architecture.empty() || runtime::runs_on(platforms, architecture)) continue;
     unable.emplace_back(node.name());
     needed.insert(runtime::platform_of_architecture(architecture));
@@ -95,10 +92,6 @@ Result<std::vector<std::string>> check_nodes(const std::vector<api::Object>& nod
   if (!unable.empty())
     out.push_back(fmt::format("{} cannot run the image, which lacks the platform {}", some_of(unable),
                               join({needed.begin(), needed.end()}, " and ")));
-  if (!earlier.empty())
-    out.push_back(
-        fmt::format("{} must be upgraded, because an earlier release of mk asks a registry for the name",
-                    some_of(earlier)));
   return out;
 }
 

@@ -2,17 +2,14 @@
 
 #include <catch2/catch.hpp>
 
-#include "mk/base/version.h"
-
 using namespace mk;
 
 namespace {
 
-api::Object node_of(const char* name, const char* architecture, std::string_view version = kVersion) {
+api::Object node_of(const char* name, const char* architecture) {
   api::Json out;
   api::set(out, "metadata.name", name);
-  api::set(out, "status.nodeInfo",
-           api::JsonObject{{"architecture", architecture}, {"kubeletVersion", api::text(version)}});
+  api::set(out, "status.nodeInfo", api::JsonObject{{"architecture", architecture}});
   return api::Object(std::move(out));
 }
 
@@ -26,6 +23,4 @@ TEST_CASE("a push fails if no node can run the image, and warns of the nodes tha
         std::vector<std::string>{"node pi cannot run the image, which lacks the platform linux/arm/v7"});
   CHECK(registry::check_nodes({pi, pc}, {"linux/amd64", "linux/arm/v7"}).value().empty());
   CHECK(registry::check_nodes({}, {"linux/amd64"}).value().empty());
-  CHECK_THAT(registry::check_nodes({node_of("old", "amd64", "v1.37.3+mk.3")}, {"linux/amd64"}).value().at(0),
-             Catch::StartsWith("node old must be upgraded"));
 }

@@ -119,7 +119,7 @@ std::optional<Step> repair_step(const Operation& operation, std::size_t i, const
   if (std::string why = why_foreign(operation, item, volume, cluster); !why.empty())
     return Step{Action::kDrop, i, operation.status.phase == Phase::kFinishing ? "" : std::move(why)};
   if (operation.status.phase == Phase::kFinishing || item.stage == Stage::kPlanned) return std::nullopt;
-  // A node of v1.37.3+mk.3 starts pods as soon as the annotation is removed, so they may have written since.
+  // Pods may have started and written while the volume lacked its annotations.
   const bool is_switched = item.stage == Stage::kSwitched || (operation.spec.is_move() && volume.has_moved);
   if (is_withdrawn(operation, item, volume) && !is_switched && item.stage > Stage::kHeld)
     return Step{Action::kRewind, i};

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include "mk/api/editors/storagev1.h"
-#include "mk/api/node_release.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/strings.h"
 #include "mk/volumes/location.h"
@@ -62,8 +61,6 @@ Result<std::string> base_directory(const Object& storage_class, const Object& no
   const auto elsewhere = [&node](const std::string& why) {
     return Error(Reason::kServiceUnavailable, fmt::format("node \"{}\" {}", node.name(), why));
   };
-  if (!capability::kLocalPathParameters.is_in(api::node_release(node)))
-    return elsewhere("must be upgraded to support nodePath and pathPattern");
   const auto folder = node.annotation(kLocalPathFolder),
              wanted = storagev1::StorageClass(storage_class).parameters()["nodePath"];
   const std::string own = "/" + clean_path(folder).value_or("");
@@ -165,12 +162,8 @@ Result<Object> plan_volume(const Object& claim, const Object& storage_class, con
   metadata.finalizers().append().set(kLocalPathFinalizer);
   metadata.labels()[kLocalPathNode].set(node.name());
   metadata.annotations()[kProvisionedBy].set(kLocalPath);
-  if (storagev1::StorageClass(storage_class).parameters()[kEnforceCapacity] == "true") {
-    if (!capability::kLocalPathQuotas.is_in(api::node_release(node)))
-      return Error(Reason::kServiceUnavailable,
-                   fmt::format("node \"{}\" must be upgraded to support {}", node.name(), kEnforceCapacity));
+  if (storagev1::StorageClass(storage_class).parameters()[kEnforceCapacity] == "true")
     metadata.annotations()[kLocalPathQuota].set("true");
-  }
   auto directory = directory_of(claim, storage_class);
   if (!directory.ok()) return std::move(directory).error().wrap("pathPattern");
   if (const auto parameters = storagev1::StorageClass(storage_class).parameters();

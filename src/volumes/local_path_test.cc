@@ -162,33 +162,16 @@ TEST_CASE("only the packaged class of the first release is upgraded") {
   CHECK_FALSE(localpath::upgraded(object("{metadata: {name: local-path}}")));
 }
 
-TEST_CASE("enforceCapacity marks a volume for a quota, and needs a node that knows the mark") {
+TEST_CASE("enforceCapacity marks a volume for a quota") {
   const auto plan = [](const std::string& value, const std::string& node) {
     const auto storage_class =
         object("{metadata: {name: c}, provisioner: rancher.io/local-path, parameters: {enforceCapacity: '" +
                value + "'}}");
     return localpath::plan_volume(object(kClaim), storage_class, object(node));
   };
-  // A node keeps this annotation when it is rolled back.
-  const std::string rolled_back = replace_all(replace_all(kNode, "mk.2", "mk.1"), "annotations: {",
-                                              "annotations: {mk.io/local-path-quota: 'true', ");
   CHECK(plan("true", kNode).value().annotation(kLocalPathQuota) == "true");
   CHECK(plan("false", kNode).value().annotation(kLocalPathQuota).empty());
   CHECK(plan("yes", kNode).error().is(Reason::kInvalid));
-  CHECK(plan("true", rolled_back).error().is(Reason::kServiceUnavailable));
-}
-
-TEST_CASE("only the second build of v1.37.3+mk.1 gets a volume of a class with parameters") {
-  const auto plan = [](const std::string& node) {
-    const auto storage_class = object(
-        "{metadata: {name: c}, provisioner: rancher.io/local-path, parameters: {nodePath: /data/storage}}");
-    return localpath::plan_volume(object(kClaim), storage_class, object(node));
-  };
-  const std::string first = replace_all(kNode, "mk.2", "mk.1");
-  CHECK(plan(first).error().is(Reason::kServiceUnavailable));
-  CHECK(plan(replace_all(first, "annotations: {",
-                         "annotations: {volumes.kubernetes.io/controller-managed-attach-detach: 'true', "))
-            .ok());
 }
 
 TEST_CASE("a class passes trashRetention on to its volumes, and no pathPattern names the trash") {

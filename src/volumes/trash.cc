@@ -186,22 +186,18 @@ std::vector<TrashEntry> Trash::list(const std::string& path) const {
   return out;
 }
 
-// A server of an earlier release sends no query and reads at most 4 MiB, so it never plans with a brief
-// entry.
-std::string Trash::page(const std::optional<TrashQuery>& query) const {
-  constexpr std::size_t kPageBytes = 1 << 20, kWholeBytesMax = 8 << 20;
-  const TrashQuery asked = query.value_or(TrashQuery());
+std::string Trash::page(const TrashQuery& asked) const {
+  constexpr std::size_t kPageBytes = 1 << 20;
   const auto all = directories();
   std::multimap<std::string, const TrashDirectory*> ids;
   for (const TrashDirectory& directory : all)
     for (std::string& id : directory.ids(asked)) ids.emplace(std::move(id), &directory);
   std::string out = R"({"items":[)", last;
   for (const auto& [id, directory] : ids) {
-    if (query && out.size() > kPageBytes && id != last)
-      return std::move(out) + R"(],"continue":")" + last + "\"}";
+    if (out.size() > kPageBytes && id != last) return std::move(out) + R"(],"continue":")" + last + "\"}";
     TrashEntry entry = directory->read(id);
     if (!asked.matches(entry)) continue;
-    if (asked.is_brief || out.size() > kWholeBytesMax) entry = brief(std::move(entry));
+    if (asked.is_brief) entry = brief(std::move(entry));
     out += (std::exchange(last, id).empty() ? "" : ",") + api::to_json(api::record::encode(entry));
   }
   return std::move(out) + "]}";

@@ -182,7 +182,7 @@ TEST_CASE("20,000 entries of the trash are listed in pages, and one is found amo
   CHECK(listed({.ns = "shop", .claim = "db"}) == Ids{own});
 }
 
-TEST_CASE("large claims make neither an entry of the trash nor its whole list large") {
+TEST_CASE("large claims make neither an entry of the trash nor a page of its list large") {
   Site site;
   const auto put_with = [&site](std::size_t bytes) {
     return site.put([bytes](TrashEntry& entry) {
@@ -191,9 +191,7 @@ TEST_CASE("large claims make neither an entry of the trash nor its whole list la
   };
   CHECK(site.trash.find(put_with(3 * kMebibyte))->claim_object.is_null());
   for (int i = 0; i < 40; ++i) put_with(kMebibyte / 2);
-  const std::string whole = site.trash.page(std::nullopt);
-  CHECK(whole.size() < 9 * kMebibyte);
-  CHECK(api::list(*api::parse_json(whole, own_data()), "items").size() == 41);
+  CHECK(site.trash.page({}).size() < 2 * kMebibyte);
 }
 
 TEST_CASE("the trash of an absent disk returns with it") {

@@ -40,7 +40,6 @@ inline constexpr std::int64_t kBytesMax = std::int64_t{4} << 40;
 inline constexpr std::int64_t kBlockBytes = 4096;
 
 // A writer drops the fields that it does not know, so a new field outside of Details needs a new version.
-// v1.37.3+mk.3 ignores the version, and must have left the cluster before a later one is written.
 inline constexpr int kVersion = 1;
 
 // What the records of all versions have in common.
@@ -157,8 +156,7 @@ struct CopyIdentity {
   }
 };
 
-// The part of a node's report that v1.37.3+mk.3 drops in each write. The node then reports it again. That
-// release parses four levels, so no object in here may contain a list or another object.
+// The part of a node's report that a record may lack, as one of v1.37.3+mk.3 does. The node then reports it.
 struct Details {
   int sector_bytes = 0;       // 0: the node has not reported details
   std::int64_t bytes = 0;     // of its device

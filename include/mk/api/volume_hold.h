@@ -49,7 +49,7 @@ struct Hold {
 };
 
 Hold hold_of(const Object& volume);
-// It also writes the annotations that the nodes and servers of v1.37.3+mk.3 read instead.
+// It also writes the annotation mk.io/restore, and the nodes of a move.
 Object with_hold(const Object& volume, const Hold& hold);
 
 // During a move: the volume belongs to its new node.

@@ -30,8 +30,7 @@ struct ServerInfo {
   // From its health (mk/quorum/health.h): it answers consistent reads; it counts for a quorum.
   bool serves = true, stores = true;
   std::vector<std::string> problems;
-  bool reports_health = true;  // false: it is unreachable, or of a release without health reports
-  bool differs = false;        // its state is not that of the others: it has ended, and must join anew
+  bool differs = false;  // its state is not that of the others: it has ended, and must join anew
   // Those that say something else for the whole cluster than the leader's, which hold: `--disable is "a", not
   // "b"`.
   std::vector<std::string> other_flags;

@@ -91,6 +91,8 @@ inline constexpr FindingReasonRow kFindingReasons[] = {
     {"RemovalHeld", Severity::kWarning,
      "the Nodes of several running servers were [deleted together](servers.md#what-deleting-a-node-does), "
      "and this server stays a member"},
+    {"ReleaseSkipped", Severity::kWarning,
+     "a node or a server is [more than one release](../upgrade.md#skipping-releases) away from the servers"},
     {"WitnessBehind", Severity::kWarning,
      "a witness runs an earlier release than a server. No Plan upgrades a witness"},
     {"FormerServersRunning", Severity::kCritical,

@@ -18,7 +18,7 @@ namespace mk::membership {
 
 struct ServerVersion {
   std::string peer_address;
-  std::string version;  // empty before v1.37.3+mk.2
+  std::string version;
 };
 
 // A server's place in its cluster: its store, its links to the other servers, and the changes of the members.
@@ -51,8 +51,6 @@ class Membership {
   virtual quorum::ReplicatedStore& store() = 0;
   virtual apiserver::Servers& servers() = 0;
   virtual bool has_other_voters() const = 0;  // any thread may ask
-  // Fails unless every server is known to be able to sign service account tokens with an RSA key.
-  virtual Result<void> check_rsa_token_keys() const = 0;
   // The versions that the other connected servers have announced, without those of witnesses.
   virtual std::vector<ServerVersion> server_versions() const = 0;
   virtual std::vector<Finding> findings() const = 0;

@@ -59,7 +59,6 @@ class ClusterHealth {
     virtual std::uint32_t local_conditions() const = 0;
     // As in PeerLinks.
     virtual bool connected(ServerId id) const = 0;
-    virtual bool accepts_health(ServerId id) const = 0;
     virtual void send(ServerId to, SharedBytes frame) = 0;
   };
 

@@ -3,7 +3,6 @@
 #include <memory>
 #include <string>
 
-#include "mk/base/release.h"
 #include "mk/pki/certificate.h"
 #include "mk/quorum/links.h"
 #include "mk/rt/clock.h"
@@ -39,12 +38,8 @@ class PeerLinks : public Links {
   virtual int port() const = 0;  // in use (asked for 0: the one the kernel chose)
   // A peer hears of us within the last seconds; for status and health.
   virtual bool connected(ServerId id) const = 0;
-  // The version of a connected peer, not validated. It is empty before v1.37.3+mk.2.
+  // The version of a connected peer, not validated.
   virtual std::string version_of(ServerId id) const = 0;
-  // False while the peer is not connected.
-  bool supports(ServerId id, Capability capability) const {
-    return capability.is_in(release_of(version_of(id)));
-  }
   // The connected members, at the addresses that work.
   virtual std::vector<Peer> connected_peers() const = 0;
   // Dials a member that is not connected at this address from now on.

@@ -42,8 +42,8 @@ class Trash {
   // Oldest first. The entries of a disk or a mirrored volume are absent while it is not mounted.
   // With a path, only those on its file system. The entries are brief, as for a TrashQuery.
   std::vector<TrashEntry> list(const std::string& path = "") const;
-  // The answer of the route. Without a query, it has all entries, and those beyond 8 MiB are brief.
-  std::string page(const std::optional<TrashQuery>& query) const;
+  // The answer of the route.
+  std::string page(const TrashQuery& asked) const;
   Result<TrashEntry> find(const std::string& id) const;
 
   // Pins the entry for `holder`, and returns a directory that can be renamed to a neighbour of `scratch`: the

@@ -68,7 +68,6 @@ struct TrashEntry {
 };
 
 // Asks a node for one page. The answer has "continue", the next value of `after`, unless it is the last page.
-// A node before v1.37.3+mk.5 returns all entries whatever the query, so a client applies matches() too.
 struct TrashQuery {
   std::string id = {}, ns = {}, claim = {};  // "": any
   std::string after = {};                    // an id

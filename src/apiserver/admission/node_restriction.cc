@@ -19,7 +19,9 @@
 #include "mk/api/views/storagev1.h"
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
+#include "mk/base/release.h"
 #include "mk/base/strings.h"
+#include "mk/base/version.h"
 #include "mk/pki/certificate.h"
 
 namespace mk::apiserver {
@@ -214,6 +216,10 @@ class NodeWrite {
              : !node.spec().pod_cidrs().empty())
       return refuse("node \"{}\" is not allowed to set its pod CIDR, which the servers assign", node_);
     MK_TRY(check_upgrade_turn());
+    // A registered node is not refused, because its pods would be evicted. `mk doctor` names it.
+    const std::string_view version = node.status().node_info().kubelet_version();
+    if (!old_ && skips_release(version, kVersion))
+      return skipped_release_error("node " + node_, version, kVersion);
     if (!old_) return ok();
     if (!is_unchanged(node.metadata().owner_references(), before.metadata().owner_references()))
       return refuse("node \"{}\" is not allowed to modify ownerReferences", node_);

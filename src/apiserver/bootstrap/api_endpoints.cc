@@ -7,8 +7,7 @@
 namespace mk::apiserver {
 
 bool decides_readiness(const std::vector<ServerInfo>& servers) {
-  const auto leader = std::ranges::find_if(servers, &ServerInfo::leader);
-  return leader != servers.end() && (leader->self || (leader->reachable && !leader->reports_health));
+  return std::ranges::any_of(servers, [](const ServerInfo& each) { return each.leader && each.self; });
 }
 
 std::set<std::string> unready_addresses(const std::vector<ServerInfo>& servers, const api::Object& slice) {

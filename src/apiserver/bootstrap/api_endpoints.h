@@ -11,7 +11,7 @@
 // agents and port reservations need all members.
 namespace mk::apiserver {
 
-// The leader decides. Under a leader that does not report health, each of the other servers does.
+// The leader decides.
 bool decides_readiness(const std::vector<ServerInfo>& servers);
 
 // The addresses that are not ready; never all of them. A server that does not decide keeps what `slice`, the

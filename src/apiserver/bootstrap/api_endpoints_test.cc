@@ -12,7 +12,7 @@ TEST_CASE("the leader decides which servers are ready endpoints, and one always 
                                           own_data(8))
                               .value());
   // "a" is this server. An upper-case letter is a server that serves.
-  const auto unready = [&slice](std::string_view members, char leader, bool leader_is_old = false) {
+  const auto unready = [&slice](std::string_view members, char leader) {
     std::vector<apiserver::ServerInfo> servers;
     for (const char each : members) {
       const char name = static_cast<char>(each | 0x20);
@@ -22,7 +22,6 @@ TEST_CASE("the leader decides which servers are ready endpoints, and one always 
       server.leader = name == leader;
       server.reachable = true;
       server.serves = each != name;
-      server.reports_health = !(server.leader && leader_is_old);
     }
     const auto out = apiserver::unready_addresses(servers, slice);
     return join({out.begin(), out.end()}, "");
@@ -33,6 +32,5 @@ TEST_CASE("the leader decides which servers are ready endpoints, and one always 
   CHECK(unready("a", 'a').empty());
   CHECK(unready("ABc", 'b') == "b");
   CHECK(unready("ABc", ' ') == "b");
-  CHECK(unready("ABc", 'b', true) == "c");
   CHECK(unready("b", 'b').empty());
 }

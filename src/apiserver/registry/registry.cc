@@ -77,7 +77,7 @@ bool same_content(const Json& object, const Json& old) {
   return equal_except(object, old, "", "metadata", same_metadata);
 }
 
-// Kubernetes answers a patch with another UID with 422, but agents of earlier releases rely on this conflict.
+// Kubernetes answers a patch with another UID with 422, but mk's kubelet relies on this conflict.
 Result<void> check_uid(const WriteContext& context, const Json& sent, const Object& current) {
   const std::string_view uid = api::str(sent, "metadata.uid");
   if (uid.empty() || uid == current.uid()) return ok();

@@ -5,7 +5,6 @@
 #include "kit/objects.h"
 #include "mk/api/drain.h"
 #include "mk/api/duration.h"
-#include "mk/api/node_release.h"
 #include "mk/api/selector.h"
 #include "mk/api/upgrade_plan.h"
 #include "mk/base/strings.h"
@@ -65,9 +64,8 @@ bool wants_cordon(const api::Object& plan) {
 }
 
 bool awaits_download(const api::Object& plan, const api::Object& node) {
-  return wants_cordon(plan) && capability::kPlanDownloads.is_in(api::node_release(node)) &&
-         (node.annotation(api::kUpgradeDownload) != plan.name() ||
-          node.annotation(api::kUpgradeDownloaded) != api::upgrade_plan_id(plan));
+  return wants_cordon(plan) && (node.annotation(api::kUpgradeDownload) != plan.name() ||
+                                node.annotation(api::kUpgradeDownloaded) != api::upgrade_plan_id(plan));
 }
 
 bool is_cordoned_by(const api::Object& node, std::string_view plan) {

@@ -7,7 +7,6 @@
 #include "mk/api/conditions.h"
 #include "mk/api/mirror.h"
 #include "mk/api/node_ready.h"
-#include "mk/api/node_release.h"
 #include "mk/api/selector.h"
 #include "mk/base/release.h"
 #include "mk/base/strings.h"
@@ -42,7 +41,7 @@ bool has_lost_release(const api::Object& plan, const api::Object& node) {
 // The selected nodes, by what the plan does with them.
 struct Census {
   std::size_t all = 0, done = 0;
-  std::vector<std::string> busy, away, newer, unable;
+  std::vector<std::string> busy, away, newer, too_far;
   std::vector<api::Key> waiting;
   std::vector<api::Key> turn_over;  // also nodes that are not selected
   std::string failed, undrained;
@@ -61,11 +60,12 @@ Census take_census(const api::Object& plan, const api::LabelSelector& selector,
     const bool has_turn = node.annotation(api::kUpgradePlan) == plan.name();
     const bool is_newer = by_channel && is_newer_release(version, wanted);
     const bool is_there = (version == wanted || is_newer) && api::is_ready_node(node);
-    const bool is_unable =
-        by_channel && !version.empty() && !capability::kPlanChannels.is_in(api::node_release(node));
+    // The only machine of a cluster runs beside no other, so it may skip releases on its way up.
+    const bool may_skip = nodes.size() == 1 && is_server(node) && is_newer_release(wanted, version);
+    const bool is_too_far = !is_newer && !may_skip && skips_release(version, wanted);
     const auto why = failure_of(node, id);
     const bool counts = selector.matches(node);
-    const bool is_over = !counts || is_there || is_unable || !why.empty() || refused;
+    const bool is_over = !counts || is_there || is_too_far || !why.empty() || refused;
     if (((has_turn || is_asked_to_download(plan, node)) && is_over) ||
         (has_turn && has_lost_release(plan, node)))
       out.turn_over.push_back(node.key());
@@ -75,8 +75,8 @@ Census take_census(const api::Object& plan, const api::LabelSelector& selector,
       out.newer.emplace_back(node.name());
     else if (is_there)
       ++out.done;
-    else if (is_unable)
-      out.unable.emplace_back(node.name());
+    else if (is_too_far)
+      out.too_far.push_back(fmt::format("{} runs {}", node.name(), version));
     else if (why.starts_with(kDrainFailed))
       out.undrained = fmt::format("{} {}; change the plan to try again", node.name(), why);
     else if (!why.empty())
@@ -129,10 +129,12 @@ std::optional<Condition> obstacle(const api::Object& plan, const Census& census)
   if (!census.undrained.empty()) return Condition("Complete", "False", "DrainFailed", census.undrained);
   if (const auto why = resolve_failure(plan))
     return Condition("Complete", "False", "NotResolved", "cannot read the channel: " + *why);
-  if (census.unable.empty()) return std::nullopt;
-  return Condition("Complete", "False", "ChannelUnsupported",
-                   "these nodes run a release that cannot follow a channel: " + join(census.unable, ", ") +
-                       "; upgrade them with version and url, or exclude them with nodeSelector");
+  if (census.too_far.empty()) return std::nullopt;
+  return Condition(
+      "Complete", "False", "ReleaseSkipped",
+      fmt::format("{}, and only adjacent releases run together; name each release up to {} in "
+                  "turn with version and url, or run its install script on all machines together",
+                  join(census.too_far, ", "), api::planned_release(plan).version));
 }
 
 }  // namespace

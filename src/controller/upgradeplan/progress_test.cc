@@ -170,12 +170,22 @@ TEST_CASE("the next release of a channel is tried after a node went back", "[upg
   const std::vector<Node> nodes = {
       {"a", kSecond, true, false, "upgrade.mk.io/failed: 'u/1/v1.37.3+mk.3: no'"}};
   CHECK(step(resolved(follower(), kThird), nodes).complete.reason == "WentBack");
-  CHECK(names(step(resolved(follower(), kFourth), nodes).begin) == Names{"a"});
+  CHECK(names(step(resolved(follower(), "v1.37.4+mk.1"), nodes).begin) == Names{"a"});
 }
 
-TEST_CASE("a channel needs TLS or a key, and nodes that know channels", "[upgradeplan]") {
+TEST_CASE("a channel needs TLS or a key", "[upgradeplan]") {
   CHECK(step(resolved(follower("http://r"), kThird), {{"a", kSecond}}).complete.reason == "InsecureURL");
   CHECK(step(resolved(follower(), kThird, "http://r"), {{"a", kSecond}}).complete.reason == "InsecureURL");
-  const auto old = step(resolved(follower(), kThird), {{"a", kSecond}, {"s", "v1.37.3+mk.1", true, true}});
-  CHECK((old.begin.empty() && old.complete.reason == "ChannelUnsupported"));
+}
+
+TEST_CASE("a plan takes no node over a release, except for a single machine on its way up", "[upgradeplan]") {
+  const auto fourth = resolved(follower(), kFourth);
+  const auto refused = step(fourth, {{"a", kSecond, true, false, kTurn}, {"s", kThird, true, true}});
+  CHECK((refused.begin.empty() && names(refused.end) == Names{"a"}));
+  CHECK(refused.complete.reason == "ReleaseSkipped");
+  CHECK_THAT(refused.complete.message, Catch::StartsWith("a runs v1.37.3+mk.2, and only adjacent releases"));
+  CHECK(names(step(fourth, {{"s", kSecond, true, true}}).begin) == Names{"s"});
+  CHECK(step(fourth, {{"a", kSecond}}).complete.reason == "ReleaseSkipped");  // its server has no Node
+  CHECK(step(plan(), {{"s", "v1.36.1+mk.5", true, true}}).complete.reason == "ReleaseSkipped");
+  CHECK(step(fourth, {{"a", "v1.37.3+mk.6"}, {"b", kFourth}}).complete.status == "True");
 }

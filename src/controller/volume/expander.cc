@@ -85,7 +85,8 @@ rt::Task<Result<void>> VolumeExpander::expand_mirrored(Object claim, Object volu
   bool fits = true;
   const api::mirror::Record record = api::mirror::record_of(volume).value_or(api::mirror::Record());
   for (const api::mirror::Copy& copy : record.copies) {
-    // A node of v1.37.3+mk.3 does not answer. Nor does one without a copy, which gets the size of its peer.
+    // A node that has reported no details is not asked. Nor is one without a copy, which gets its peer's
+    // size.
     if (!copy.details.is_reported() ||
         (!copy.is_current() && (copy.key.empty() || copy.report.disk == api::mirror::Disk::kMissing)))
       continue;

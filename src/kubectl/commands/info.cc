@@ -89,7 +89,7 @@ Result<int> run_api_versions(Invocation& call) {
 Result<int> run_version(Invocation& call) {
   bool client_only = false;
   std::string output;
-  call.flags.boolean("client", 0, client_only).text("output", 'o', output).ignored("short", 0, false);
+  call.flags.boolean("client", 0, client_only).text("output", 'o', output);
   MK_TRY(call.parse());
   Json versions(JsonObject{{"clientVersion", api::build_info()}});
   if (!client_only) {

@@ -58,13 +58,12 @@ constexpr FlagRestriction kFlagRestrictions[] = {
      "run kustomize build itself to use plugins"},
     {"kustomize", {"helm-api-versions", "helm-command", "helm-debug", "helm-kube-version"}, kRefused,
      "run kustomize build itself to configure Helm"},
-    // Scripts written for earlier releases pass these flags, so mk warns instead of refusing them.
+    // These flags change nothing in mk, so it warns instead of refusing them.
     {"create *,set env,set subject,rollout *,cordon,uncordon,drain,taint,auth reconcile,diff,apply set-last-applied", {"record"}, kNoEffect,
      "set the annotation kubernetes.io/change-cause instead"},
     {"api-resources", {"cached"}, kNoEffect, "mk kubectl keeps no cache"},
     {"cp", {"retries"}, kNoEffect, "mk kubectl does not resume an interrupted copy"},
     {"proxy", {"keepalive"}, kNoEffect, "the proxy uses the default keep-alive period"},
-    {"version", {"short"}, kNoEffect, "the output is always short"},
     {"set *,rollout *,scale,cordon,uncordon,drain,taint,auth reconcile,diff,apply *,patch,label,annotate", {"save-config"}, kNoEffect,
      "this command does not create or replace objects"},
     {"apply", {"save-config"}, kNoEffect, "apply always saves the configuration"},

@@ -213,10 +213,8 @@ Result<api::Object> make_node(const KubeletOptions& options, const NodeFacts& fa
   labels["beta.kubernetes.io/arch"].set(facts.architecture);
   MK_TRY(add_labels(labels, options));
   annotations[client::kManagedAttachDetach].set("true");
-  if (!options.local_path_folder.empty()) {
+  if (!options.local_path_folder.empty())
     annotations[api::volume::kLocalPathFolder].set(options.local_path_folder);
-    annotations[api::volume::kLocalPathQuota].set("true");  // servers of v1.37.3+mk.2 read it
-  }
   if (!options.unapplied_protections.empty())
     annotations[api::kUnappliedProtections].set(options.unapplied_protections);
   out.spec().create();

@@ -178,7 +178,7 @@ rt::Task<ImageAnswer> ImagePuller::ensure_image(api::Object pod, std::string ima
   co_return co_await pull(std::move(pod), std::move(container), image, "");
 }
 
-// A server of an earlier release may lack the kind, or forbid the request.
+// The kind is not found while the cluster has no definition of it.
 rt::Task<Result<std::optional<std::string>>> ImagePuller::find_pushed(std::string image) {
   if (!context_.options.server_urls) co_return std::optional<std::string>();
   client::ListOptions options;
@@ -192,8 +192,7 @@ rt::Task<Result<std::optional<std::string>>> ImagePuller::find_pushed(std::strin
     else
       asks_again_at_ = context_.clock.mono() + kServerRetry;
   }
-  if (listed.ok() || listed.error().is(Reason::kNotFound) ||
-      (listed.error().is(Reason::kForbidden) && !pushed_)) {
+  if (listed.ok() || listed.error().is(Reason::kNotFound)) {
     pushed_.emplace();
     for (const api::Object& each : listed.value_or(client::ObjectList()).items)
       if (auto read = read_pushed_image(each); read.ok()) pushed_->push_back(std::move(*read));

@@ -90,11 +90,10 @@ rt::Task<Result<void>> serve_trash(Context& context, std::shared_ptr<net::Exchan
                                    std::vector<std::string> parts) {
   if (parts.size() > 2 || exchange->request().method != (parts.size() == 1 ? "GET" : "DELETE"))
     co_return not_there("404 page not found");
-  std::optional<volumes::TrashQuery> asked;
-  if (const net::Query query(exchange->request().query()); query.has("after"))
-    asked = volumes::TrashQuery{std::string(query.get("id")), std::string(query.get("namespace")),
-                                std::string(query.get("claim")), std::string(query.get("after")),
-                                query.flag("brief")};
+  const net::Query query(exchange->request().query());
+  const volumes::TrashQuery asked{std::string(query.get("id")), std::string(query.get("namespace")),
+                                  std::string(query.get("claim")), std::string(query.get("after")),
+                                  query.flag("brief")};
   auto work = [trash = trash_of(context.options), parts, asked]() -> Result<std::string> {
     if (parts.size() == 1) return trash.page(asked);
     MK_TRY(trash.purge(parts[1]));

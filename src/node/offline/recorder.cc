@@ -50,7 +50,6 @@ rt::Task<bool> Recorder::may_save_secrets(client::Client& reader) {
     const auto found = co_await reader.list(api::resources::kNamespaces, "", std::move(options));
     if (found.ok())
       co_return !found->items.empty() && found->items.front().annotation(kSecretsAnnotation) == "true";
-    if (found.error().is(Reason::kForbidden)) break;  // the server has an earlier release
     co_await clock_.sleep_for(kBatchDelay);
   }
   co_return saving_ == Saving::kAll;

@@ -165,7 +165,7 @@ void ClusterHealth::publish() {
     if (const auto conditions = conditions_of(id, status); conditions != 0) report[id] = conditions;
   }
   for (auto& [id, peer] : peers_) {
-    if (!environment_.accepts_health(id)) {
+    if (!environment_.connected(id)) {
       peer.sent_age = kRepeatTicks;
     } else if (report != peer.sent || (!report.empty() && peer.sent_age >= kRepeatTicks)) {
       environment_.send(id, encode_report(report));
@@ -192,7 +192,7 @@ std::uint32_t ClusterHealth::conditions_of(ServerId id, const Status& status) co
   if (id == self_) return is_alone(status) ? 0 : own_conditions(status);
   // A server's own word is newer than the leader's copy of it.
   const std::uint32_t relayed = reported(status.leader, id);
-  std::uint32_t out = environment_.accepts_health(id) ? reported(id, id) : reported(id, id) | relayed;
+  std::uint32_t out = environment_.connected(id) ? reported(id, id) : reported(id, id) | relayed;
   out = (out & ~kObserved) | (relayed & kObserved);
   if (is_silent(id)) out |= Health::kSilent;
   const auto peer = peers_.find(id);
@@ -245,12 +245,11 @@ ServerId ClusterHealth::best_successor(const Status& status) const {
   return best;
 }
 
-// Only a leader with health reports sends a state on request.
 bool ClusterHealth::should_restart() const {
   if (!damaged_) return false;
   const Status status = environment_.status();
   const auto stores = [&](ServerId id) { return id != self_ && Health{conditions_of(id, status)}.stores(); };
-  return status.leader != 0 && status.leader != self_ && environment_.accepts_health(status.leader) &&
+  return status.leader != 0 && status.leader != self_ && environment_.connected(status.leader) &&
          (conditions_of(status.leader, status) & Health::kDamaged) == 0 && majority(status.members, stores);
 }
 

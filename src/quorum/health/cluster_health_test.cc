@@ -39,10 +39,7 @@ class Trio {
     bool connected(ServerId to) const override {
       return !trio.closed.contains(to) && !trio.closed.contains(id);
     }
-    bool accepts_health(ServerId to) const override { return connected(to) && !trio[to].old; }
     void send(ServerId to, SharedBytes frame) override {
-      CHECK_FALSE(trio[to].old);
-      if (old) return;
       ++trio.reports;
       if (trio.passes(id, to)) trio.in_flight.push_back({id, to, std::move(frame)});
     }
@@ -53,7 +50,7 @@ class Trio {
     std::uint32_t local = 0;
     std::uint64_t stored = 0, disk_lag = 0;
     rt::Duration late{};
-    bool damaged = false, log_full = false, rebuilding = false, old = false, paused = false;
+    bool damaged = false, log_full = false, rebuilding = false, paused = false;
   };
 
   Trio() {
@@ -187,9 +184,8 @@ TEST_CASE("health: a rebuilding server does not count for a quorum, and a lost r
   CHECK(trio[2].health.of(3).stores());
 }
 
-TEST_CASE("health: a server of an earlier release gets no reports, and is judged by what it stores") {
+TEST_CASE("health: a server that is always behind is stalled only once it stores nothing") {
   Trio trio;
-  trio[3].old = true;
   trio[2].local = Health::kDiskLow;
   for (int round = 0; round < 10; ++round) {  // slow, and always behind
     trio[2].stored = trio.last_index += 2;

@@ -287,7 +287,6 @@ rt::Task<> HttpsPeerLinks::accept(std::shared_ptr<net::Exchange> exchange) {
     co_return;
   }
   net::Headers headers;
-  headers.set(kHealthHeader, "1");
   headers.set(kReleaseHeader, std::string(kVersion));
   auto stream = co_await exchange->upgrade(kPeerProtocol, std::move(headers));
   if (!stream.ok()) co_return;

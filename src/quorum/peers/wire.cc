@@ -1,6 +1,9 @@
 #include "peers/wire.h"
 
+#include "mk/base/finding_reasons.h"
 #include "mk/base/log.h"
+#include "mk/base/release.h"
+#include "mk/base/version.h"
 #include "mk/rt/backoff.h"
 
 namespace mk::quorum {
@@ -92,8 +95,12 @@ rt::Task<Result<std::unique_ptr<net::RawStream>>> Wire::dial() {
   request.headers.set(kAddressHeader, identity_.address);
   MK_CO_ASSIGN(auto upgraded, co_await client->upgrade(std::move(request)));
   version_ = upgraded.head.headers.get(kReleaseHeader);
-  // That release announces itself only by this header.
-  if (version_.empty() && !upgraded.head.headers.get(kHealthHeader).empty()) version_ = "v1.37.3+mk.2";
+  if (version_.empty() || skips_release(version_, kVersion)) {
+    const Error refusal = skipped_release_error("it", version_, kVersion);
+    problems_.report("release", {"server " + peer_.address, "ReleaseSkipped", refusal.message()});
+    co_return refusal;
+  }
+  problems_.resolve("release");
   co_return std::move(upgraded.stream);
 }
 

@@ -4,6 +4,7 @@
 #include <string>
 #include <string_view>
 
+#include "mk/base/problems.h"
 #include "mk/net/client.h"
 #include "mk/quorum/peer_links.h"
 #include "mk/rt/event.h"
@@ -18,7 +19,6 @@ constexpr const char* kAnyPeerName = "mk-peer";  // in the certificate of every 
 constexpr const char* kClusterHeader = "Mk-Cluster";
 constexpr const char* kToHeader = "Mk-Peer-To";
 constexpr const char* kAddressHeader = "Mk-Peer-Address";  // of who dials
-constexpr const char* kHealthHeader = "Mk-Peer-Health";    // in the response, for v1.37.3+mk.2
 constexpr const char* kReleaseHeader = "Mk-Peer-Release";  // in the response
 
 // On the wire: the length in 4 bytes, little endian, then the frame. A length of 0 is only a sign of life.
@@ -81,6 +81,7 @@ class Wire {
   std::string version_;
   rt::MonoTime heard_;  // of the peer, on this connection
   rt::Event more_;
+  ProblemReporter problems_;
 };
 
 }  // namespace mk::quorum

@@ -74,7 +74,7 @@ Result<RunDirectory::RuntimeState> RunDirectory::prepare() const {
   return state;
 }
 
-// After a rollback, an earlier release has removed only the link of a sandbox with this id.
+// An earlier release may have left the files of a sandbox with this id, and removed only their link.
 Result<void> RunDirectory::create_pod(const std::string& sandbox) const {
   MK_TRY(remove_pod(sandbox));
   return place("/pods/" + sandbox);

@@ -168,7 +168,7 @@ class Writer(Client):
             self.known.update({key: found}) if found else self.known.pop(key)
 
     def list(self):
-        others = [self.apis[each] for each in self.fleet.serving if not each.previous_release]
+        others = [self.apis[each] for each in self.fleet.serving]
         options = self.random.choice([{}, {"limit": 3}, {"limit": 3, "later_pages": self.random.choice(others or [None])},
                                       {"consistent": False}])
         if listed := list_maps(self.server, self.api, **options):

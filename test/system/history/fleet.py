@@ -95,20 +95,11 @@ class Fleet:
 
     def wait_working(self, server):
         def works():
-            if server.awaits_state():
-                self.upgrade_leader()
             if server.role == "witness":
                 return self.entry(server)["countsForQuorum"] and server.has_started()
             return server.api.request("GET", "/readyz", timeout=3).status == 200
 
         wait_for(lambda: works() and not (server.files / "db-rebuilding").exists(), 60, f"{server} to work with a whole store")
-
-    def upgrade_leader(self):
-        """A leader of the previous release does not send its state to a server that has kept its log."""
-        leader = self.leader()
-        if leader and leader.previous_release:
-            self.withdraw_promises()
-            leader.restart_with(self.lab.mk)
 
     def any_server(self):
         """A server that must serve, or else the most promising one."""
@@ -140,9 +131,7 @@ class Fleet:
         self.withdraw_promises()
         undecided = {each for each in self.servers if each.membership == "undecided"}
         running = {each for each in self.servers if not each.holds}
-        # The previous release has no health state: it keeps the leadership with a bad disk, and its agents without a quorum.
-        old = [each for each in running if each.previous_release]
-        healthy = set() if any("disk" in each.faults for each in old) else {each for each in self.servers if each.healthy}
+        healthy = {each for each in self.servers if each.healthy}
         voters = set(self.members)
         serving = must_serve(voters, undecided, healthy, running, linked) & set(self.api_members)
         self.serving = [each for each in self.servers if each in serving]
@@ -151,7 +140,7 @@ class Fleet:
         if must_serve(voters, undecided, healthy, set(), linked):  # there is a healthy quorum, whoever leads it
             promises.append(Promise(ANY_CLIENT, now))
         for agent in self.agents:
-            if agent.healthy and any(linked(agent, each) for each in serving) and serving.issuperset(old):
+            if agent.healthy and any(linked(agent, each) for each in serving):
                 promises.append(Promise(f"node {agent}", now, grace=HEARTBEAT_GRACE * agent.lost_link))
         self.promises = promises
         self.history.promises += promises

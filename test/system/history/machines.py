@@ -79,9 +79,6 @@ class Machine(Cluster, Supervised):
     def has_started(self):
         return ": mk started" in self.own_log()
 
-    def awaits_state(self):
-        return "has its log but no state" in self.own_log() and not self.has_started()
-
     def configure(self, through=None, token=None):
         self.flags = list(FLAGS) if self.role == "server" else []
         if through:

@@ -90,7 +90,7 @@ def remove(trial, server, step):
     if step.variant.startswith("dead"):
         server.power_off("scrapped")
     server.membership, server.leaving = "undecided", True
-    if trial.may_cut_off or server.previous_release:
+    if trial.may_cut_off:
         give_up(trial, server)
     if step.variant.endswith("node") and server.role == "server":
         status = attempt(fleet, "DELETE", f"{NODES}/{server}")
@@ -136,7 +136,7 @@ def recover(trial, preferred, snapshot, erase=False, returning=False):
     with trial.clients.held():
         for each in fleet.machines:  # the cluster may forget pods, whose machines learn of that later
             give_up(trial, each)
-        former = [each for each in fleet.members if each is not survivor and not each.previous_release and not each.damaged]
+        former = [each for each in fleet.members if each is not survivor and not each.damaged]
         trial.returning = former if returning else []
         for each in fleet.servers:
             if each is not survivor and each.membership != "none":
@@ -179,7 +179,7 @@ def finish_removal(fleet, server):
         return fleet.entry(server) is None or attempt(fleet, "DELETE", SERVERS + "/{id}", server) == 200
 
     wait_for(removed, 60, f"the removal of {server}")
-    if not server.holds and not server.previous_release:
+    if not server.holds:
         wait_pods_stopped(server)
 
 
@@ -195,9 +195,6 @@ def start_former_servers(servers):
 
 def reinstall_agent(fleet, agent):
     wait_for(lambda: attempt(fleet, "DELETE", f"/mk/v1/nodes/{agent}") in (200, 404), 30, f"the removal of {agent}")
-    if any(each.previous_release for each in fleet.api_members):  # such a server names the removal only at an agent's start
-        agent.hold("restart")
-        agent.release("restart")
     wait_pods_stopped(agent)
     agent.power_off("not installed")
     shutil.rmtree(agent.data)

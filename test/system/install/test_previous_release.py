@@ -5,10 +5,7 @@
 For the Plan, that program must name a commit of this repository, whose install script the test uses.
 """
 
-import base64
-import glob
 import os
-import random
 import re
 import shutil
 import subprocess
@@ -16,29 +13,18 @@ import types
 import unittest
 
 from lab import fixture
-from lab.cluster import Cluster, must_be_ready, tail
+from lab.cluster import Cluster, must_be_ready
 from lab.fixture import SEES, for_machines, pod, seen
-from lab.servers import MAPS, three
 from lab.wait import eventually
 from test_install import PACKAGING
-from test_removed_nodes import start_pod
 from test_upgrade_plans import PLANS, Releases, plan
 
 OTHER = os.environ.get("MK_OTHER_RELEASE")
-# The manual's step before a rollback, by the process IDs in the names of the host's sockets.
-STOP = """systemctl stop mk
-for socket in /run/mk/dns-*/*.sock /run/mk/gateway-*/*.sock; do
-  pid=${socket##*/}
-  [ ! -e "$socket" ] || kill -KILL "${pid%%-*}"
-done"""
 
 
 def version_and_commit(program):
     said = subprocess.run([program, "version"], capture_output=True, text=True, check=True).stdout
-    return re.match(r"mk (\S+)(?: \(commit (\w+))?", said).groups()  # the first release names no commit
-
-
-IS_FIRST_OF_1_37 = OTHER and version_and_commit(OTHER)[0] == "v1.37.3+mk.1"
+    return re.match(r"mk (\S+)(?: \(commit (\w+))?", said).groups()
 
 
 class RunningPods:
@@ -133,7 +119,6 @@ class PreviousRelease(RunningPods, Releases):
         self.cluster.api.delete(PLANS + "/all")
         for host in reversed(self.hosts):
             eventually(lambda: not os.path.exists(host.folder + "/data/agent/upgrade"), 60, "the end of the install script")
-            host.run("sh", "-c", STOP)
             host.run("env", "INSTALL_MK_URL=" + self.old_url, "sh", self.old_script, timeout=120)
         self.check([self.old] * 2, "back")
         self.cluster.api.delete(self.core + "/pods")
@@ -161,57 +146,3 @@ class EarlierAgent(RunningPods, unittest.TestCase):
         # The pod's supervisor is still that of the earlier release, and must start the next container.
         self.cluster.exec(self.space, "probed", "touch", "/tmp/fail")
         eventually(lambda: self.identity("probed")[2] == 1, 60, "a command in the restarted container")
-
-
-@for_machines(IS_FIRST_OF_1_37, "the release v1.37.3+mk.1, named by MK_OTHER_RELEASE")
-class RemovedByPreviousRelease(unittest.TestCase):
-    """A server of 42f3913b answers a removed agent with a plain 401, which an expired certificate also gets."""
-
-    def setUp(self):
-        self.cluster = Cluster(fixture.lab, "older", agent=False)
-        self.addCleanup(self.cluster.host.end)
-        self.cluster.mk = OTHER
-        self.agent = self.cluster.start().join("newer")
-        self.addCleanup(self.agent.host.end)
-        self.pod_runs = start_pod(self.cluster, self.agent.host)
-        self.assertTrue(self.pod_runs())
-        self.cluster.api.delete("/mk/v1/nodes/" + self.agent.host.name)
-        eventually(lambda: "Unauthorized" in tail(self.agent.log), 30, "the rejection of the agent")
-
-    def assert_agent_stops_its_pod(self):
-        self.assertEqual(self.agent.process.wait(60), 1)
-        self.assertFalse(self.pod_runs(), tail(self.agent.log))
-
-    def test_the_agent_stops_its_pods_when_it_restarts(self):
-        self.agent.process.stop()
-        self.agent.start()
-        self.assert_agent_stops_its_pod()
-
-    def test_the_agent_stops_its_pods_when_the_server_is_upgraded(self):
-        self.cluster.stop()
-        self.cluster.mk = fixture.lab.mk
-        self.cluster.start()
-        self.assert_agent_stops_its_pod()
-
-
-@for_machines(IS_FIRST_OF_1_37, "the release v1.37.3+mk.1, named by MK_OTHER_RELEASE")
-class LedByPreviousRelease(unittest.TestCase):
-    def test_a_server_without_its_state_recovers_when_the_others_are_upgraded(self):
-        *older, newer = three(fixture.lab, self.addCleanup, "mixed", lambda each: setattr(each, "mk", OTHER))
-        older[0].api.create(MAPS, {"metadata": {"name": "kept"}})
-        # Enough data to make the servers compact their logs, which could otherwise replace the state.
-        for number in range(24):
-            data = {"k": base64.b64encode(random.Random(number).randbytes(700_000)).decode()}
-            older[0].api.create(MAPS, {"metadata": {"name": f"large{number}"}, "binaryData": data})
-        newer.stop()
-        newer.mk = fixture.lab.mk
-        for path in glob.glob(newer.data + "/server/db/state.db*"):
-            os.remove(path)
-        newer.begin()
-        eventually(lambda: "has its log but no state" in tail(newer.log), 30, "the start without a state")
-        eventually(lambda: any("dropped a malformed message" in tail(each.log) for each in older), 30, "the leader's warning")
-        for each in older:
-            each.stop()
-            each.mk = fixture.lab.mk
-            each.start()
-        eventually(lambda: newer.api.get(MAPS + "/kept"), 60, "the state on the damaged server")

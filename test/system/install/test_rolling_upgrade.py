@@ -7,17 +7,11 @@ import os
 import unittest
 
 from lab import fixture
-from lab.cluster import Cluster, tail
 from lab.fixture import for_machines
-from lab.host import run
-from lab.servers import MAPS, Writers, join, leader_of, roles, three
+from lab.servers import MAPS, Writers, leader_of, roles, three
 from lab.wait import eventually
-from lab.witness import Witness
-from test_revocation import accepts, new_token
-from test_snapshots import run as run_mk
 
 OTHER = os.environ.get("MK_OTHER_RELEASE")
-IS_MK_2 = bool(OTHER) and "v1.37.3+mk.2 " in run(OTHER, "version").stdout
 
 
 class RollingUpgrade(unittest.TestCase):
@@ -55,51 +49,3 @@ class RollingUpgrade(unittest.TestCase):
             there = {each["metadata"]["name"]: int(each["metadata"]["resourceVersion"]) for each in server.api.get(MAPS)["items"]}
             for name, revision in writers.ledger.items():
                 self.assertEqual(there.get(name), revision, f"{name} on {server.host.name}")
-
-
-@for_machines(IS_MK_2, "the release v1.37.3+mk.2, named by MK_OTHER_RELEASE")
-class JoinedByEarlierRelease(unittest.TestCase):
-    def setUp(self):
-        self.first = Cluster(fixture.lab, "new", agent=False)
-        self.addCleanup(self.first.host.end)
-        self.second = join(self.first.start(), "old")
-        self.addCleanup(self.second.host.end)
-        self.second.mk = OTHER
-
-    def rotate(self, algorithm, check=True):
-        return run_mk(self.first, "certificate", "rotate-service-account-key", algorithm, check=check)
-
-    def start_second(self):
-        self.second.start()
-        eventually(lambda: roles(self.first) == ["leader", "voter"], 30, "two voters")
-        self.assertTrue(accepts(self.first, eventually(lambda: new_token(self.second), 30, "a token")))
-
-    def start_witness(self, mk):
-        witness = Witness(self.first)
-        self.addCleanup(witness.host.end)
-        witness.mk = mk
-        witness.start()
-        eventually(lambda: roles(self.first) == ["leader", "voter", "voter"], 30, "three voters")
-
-    def test_a_server_that_cannot_sign_with_the_clusters_key_joins_only_after_its_upgrade(self):
-        self.second.begin()
-        self.assertEqual(self.second.server.wait(60), 1)
-        self.assertIn("cannot sign service account tokens", tail(self.second.log))
-        self.assertEqual(roles(self.first), ["leader"])
-        self.second.mk = fixture.lab.mk
-        self.start_second()
-        self.start_witness(OTHER)  # a witness signs no tokens
-
-    def test_the_algorithm_changes_to_rs256_only_after_the_upgrade_of_a_server_without_a_node(self):
-        self.rotate("ES256")
-        self.start_second()
-        self.assertIn(self.second.host.address, self.rotate("RS256", check=False).stderr)
-        self.second.stop()
-        self.second.mk = fixture.lab.mk
-        self.start_second()
-        eventually(lambda: self.rotate("RS256"), 30, "the change to RS256")
-
-    def test_a_witness_joins_beside_a_server_that_sends_no_version(self):
-        self.rotate("ES256")
-        self.start_second()
-        self.start_witness(fixture.lab.mk)

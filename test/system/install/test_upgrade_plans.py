@@ -137,7 +137,7 @@ class UpgradePlans(Releases):
         runs = lambda: cluster.api.get(node)["status"]["nodeInfo"]["kubeletVersion"]  # noqa: E731
         said = lambda: cluster.api.get(PLANS + "/all")["status"]["conditions"][0]  # noqa: E731
 
-        bad, good, best = (self.version[:-1] + digit for digit in "789")
+        bad, good, best = (self.version[:-1] + str(int(self.version[-1]) + step) for step in (-1, 1, 2))
         spec = {"version": bad, "url": self.release(bad, lambda path: self.broken(path, bad))}
         front = Redirector(self, f"{fixture.lab.NETWORK}.1", self.url)
         host.run("sh", "-c", f"cat {front.certificate} >> /etc/ssl/certs/ca-certificates.crt")

@@ -25,7 +25,7 @@ def mac_of(address):
 
 def honest_node(name, address):
     return {"metadata": {"name": name, "labels": {"upgraded": "true"}, "annotations": {"mk.io/vtep-mac": mac_of(address)}},
-            "status": {"addresses": [{"type": "InternalIP", "address": address}], "nodeInfo": {"kubeletVersion": "v1.37.3+mk.2"},
+            "status": {"addresses": [{"type": "InternalIP", "address": address}], "nodeInfo": {"kubeletVersion": "v1.37.3"},
                        "conditions": [{"type": "Ready", "status": "True"}]}}
 
 
