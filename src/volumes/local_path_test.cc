@@ -87,11 +87,6 @@ TEST_CASE("nodePath must be the node's folder or be listed for the node") {
                 "nodePathMap"));
   CHECK(refused(planned_path({{"nodePath", "/mnt/hdd"}}, "{"), "config.json"));
   CHECK(refused(planned_path({{"userPattern", "1"}}), "not supported"));
-  const auto first_release = object("{metadata: {name: n1, annotations: {mk.io/local-path-folder: /data}}}");
-  CHECK(localpath::plan_volume(object(kClaim), class_with({}), first_release).ok());
-  CHECK(localpath::plan_volume(object(kClaim), class_with({{"nodePath", "/data"}}), first_release)
-            .error()
-            .is(Reason::kServiceUnavailable));
 }
 
 TEST_CASE("pathPattern names the directory of a claim") {

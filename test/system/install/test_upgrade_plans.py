@@ -235,9 +235,14 @@ class Drains(unittest.TestCase):
         def said():
             return api.get(PLANS + "/all")["status"]["conditions"][0]["message"]
 
-        eventually(lambda: api.create(PLANS, plan("all", version="v2.0.0", url="https://r", drain={})), 30, "Plans")
+        def download(written):
+            eventually(lambda: "upgrade.mk.io/download" in api.get(node)["metadata"]["annotations"], 30, "the request")
+            plan_id = "{uid}/{generation}".format(**written["metadata"])
+            api.patch("merge", node, {"metadata": {"annotations": {"upgrade.mk.io/downloaded": plan_id}}})
+
+        download(eventually(lambda: api.create(PLANS, plan("all", version="v2.0.0", url="https://r", drain={})), 30, "Plans"))
         eventually(lambda: "till cannot be drained: pod default/p has no controller" in said() and state() == (False, False))
-        api.patch("merge", PLANS + "/all", {"spec": {"drain": {"force": True, "gracePeriod": 0}}})
+        download(api.patch("merge", PLANS + "/all", {"spec": {"drain": {"force": True, "gracePeriod": 0}}}))
         self.assertIn("disruption budget", eventually(lambda: events(cluster, "DrainBlocked"), 30, "the event")[0])
         self.assertEqual(state(), (True, False))
         as_node = {"Impersonate-User": "system:node:till", "Impersonate-Group": "system:nodes"}
@@ -251,7 +256,7 @@ class Drains(unittest.TestCase):
         eventually(lambda: state() == (False, False), 30, "the end of the turn")
 
         api.patch("merge", node, {"spec": {"unschedulable": True}})
-        api.patch("merge", PLANS + "/all", {"spec": {"version": "v3.0.0"}})
+        download(api.patch("merge", PLANS + "/all", {"spec": {"version": "v3.0.0"}}))
         eventually(lambda: state() == (True, True), 30, "the second turn")
         api.delete(PLANS + "/all")
         eventually(lambda: "upgrade.mk.io/cordoned" not in api.get(node)["metadata"]["annotations"])
