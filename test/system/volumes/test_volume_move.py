@@ -11,6 +11,7 @@ from lab.backups import VOLUMES, BackupCase, fill_with_odd_files, newest_restic,
 from lab.fixture import long
 from lab.manual import shell
 from lab.wait import eventually
+from test_skipped_release import distant_release
 
 APPENDS = ["sh", "-c", "trap exit TERM; i=$(tail -n 1 /app/log); while :; do i=$((i+1)); echo $i >> /app/log; sleep 0.05; done"]
 
@@ -127,6 +128,14 @@ class MoveKeepsData(BackupCase):
                            f"mk.io/move-to={cluster.host.name}")
         shell(cluster, f"mk volume move app {cluster.host.name}")
         self.assertEqual((self.path(cluster, "app") / "file").read_text(), "kept")
+
+    def test_no_volume_moves_to_a_node_that_has_skipped_a_release(self):
+        self.run_app(self.cluster, "app")
+        distant, self.other.mk = distant_release(self.cluster)
+        self.other.process.stop()
+        self.other.start()
+        self.cluster.wait_finding("ReleaseSkipped", self.other.host.name)
+        self.assertIn(distant, self.refusal(self.cluster, self.move + " --skip-checks"))
 
     def test_the_source_stays_while_the_new_node_lacks_the_directory(self):
         cluster, node = self.cluster, self.other.host.name
