@@ -137,7 +137,7 @@ class UpgradePlans(Releases):
         runs = lambda: cluster.api.get(node)["status"]["nodeInfo"]["kubeletVersion"]  # noqa: E731
         said = lambda: cluster.api.get(PLANS + "/all")["status"]["conditions"][0]  # noqa: E731
 
-        bad, good, best = (self.version[:-1] + digit for digit in "789")
+        bad, good, best = (self.version[:-1] + str(int(self.version[-1]) + step) for step in (-1, 1, 2))
         spec = {"version": bad, "url": self.release(bad, lambda path: self.broken(path, bad))}
         front = Redirector(self, f"{fixture.lab.NETWORK}.1", self.url)
         host.run("sh", "-c", f"cat {front.certificate} >> /etc/ssl/certs/ca-certificates.crt")
@@ -235,9 +235,14 @@ class Drains(unittest.TestCase):
         def said():
             return api.get(PLANS + "/all")["status"]["conditions"][0]["message"]
 
-        eventually(lambda: api.create(PLANS, plan("all", version="v2.0.0", url="https://r", drain={})), 30, "Plans")
+        def download(written):
+            eventually(lambda: "upgrade.mk.io/download" in api.get(node)["metadata"]["annotations"], 30, "the request")
+            plan_id = "{uid}/{generation}".format(**written["metadata"])
+            api.patch("merge", node, {"metadata": {"annotations": {"upgrade.mk.io/downloaded": plan_id}}})
+
+        download(eventually(lambda: api.create(PLANS, plan("all", version="v2.0.0", url="https://r", drain={})), 30, "Plans"))
         eventually(lambda: "till cannot be drained: pod default/p has no controller" in said() and state() == (False, False))
-        api.patch("merge", PLANS + "/all", {"spec": {"drain": {"force": True, "gracePeriod": 0}}})
+        download(api.patch("merge", PLANS + "/all", {"spec": {"drain": {"force": True, "gracePeriod": 0}}}))
         self.assertIn("disruption budget", eventually(lambda: events(cluster, "DrainBlocked"), 30, "the event")[0])
         self.assertEqual(state(), (True, False))
         as_node = {"Impersonate-User": "system:node:till", "Impersonate-Group": "system:nodes"}
@@ -251,7 +256,7 @@ class Drains(unittest.TestCase):
         eventually(lambda: state() == (False, False), 30, "the end of the turn")
 
         api.patch("merge", node, {"spec": {"unschedulable": True}})
-        api.patch("merge", PLANS + "/all", {"spec": {"version": "v3.0.0"}})
+        download(api.patch("merge", PLANS + "/all", {"spec": {"version": "v3.0.0"}}))
         eventually(lambda: state() == (True, True), 30, "the second turn")
         api.delete(PLANS + "/all")
         eventually(lambda: "upgrade.mk.io/cordoned" not in api.get(node)["metadata"]["annotations"])
