@@ -100,9 +100,6 @@ int replace_account_keys(const KubeconfigChoice& kubeconfig, bool retire, const 
   const auto done = change_keys(kubeconfig, "/mk/v1/service-account-keys",
                                 {{"retire", retire}, {"algorithm", api::text(algorithm)}});
   if (!done.ok()) return fail("certificate", done.error());
-  if (!algorithm.empty() && api::str(*done, "algorithm", "ES256") != algorithm)
-    return fail("certificate",
-                Error(Reason::kConflict, "the server has made an ES256 key; upgrade it for " + algorithm));
   if (!retire) {
     std::puts(
         "A new key signs service account tokens. Earlier tokens stay valid until\n"

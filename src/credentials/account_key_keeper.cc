@@ -76,8 +76,7 @@ rt::Task<Result<std::vector<std::string>>> AccountKeyKeeper::find_stale_secrets(
   co_return out;
 }
 
-rt::Task<Result<api::Json>> AccountKeyKeeper::operate(apiserver::OperationCall call,
-                                                      Result<void> rsa_support) {
+rt::Task<Result<api::Json>> AccountKeyKeeper::operate(apiserver::OperationCall call) {
   if (call.method != "POST" || !call.rest.empty())
     co_return Error(Reason::kMethodNotAllowed, "service account keys are changed with POST");
   if (!secret_) co_return Error(Reason::kServiceUnavailable, "this server is starting; try again");
@@ -87,7 +86,6 @@ rt::Task<Result<api::Json>> AccountKeyKeeper::operate(apiserver::OperationCall c
   const auto present = pki::signing_algorithm(keys_.signing);
   const auto algorithm = name.empty() ? present : pki::parse_jwt_algorithm(name);
   if (!algorithm) co_return Error(Reason::kBadRequest, "the algorithm must be RS256 or ES256");
-  if (algorithm == pki::JwtAlgorithm::kRs256 && algorithm != present) MK_CO_TRY(std::move(rsa_support));
   std::string key;
   if (!retire) key = co_await process_.pool.run([made = *algorithm] { return pki::make_signing_key(made); });
   MK_CO_ASSIGN(auto found, co_await secret_->read());

@@ -27,8 +27,8 @@ class AccountKeyKeeper {
 
   // POST /mk/v1/service-account-keys: a new key signs, and the earlier ones still verify. With
   // {"retire": true} they stop verifying, and "staleSecrets" in the answer names the Secrets whose token is
-  // invalid now. A change from ES256 to RS256 needs `rsa_support` to be ok.
-  rt::Task<Result<api::Json>> operate(apiserver::OperationCall call, Result<void> rsa_support);
+  // invalid now.
+  rt::Task<Result<api::Json>> operate(apiserver::OperationCall call);
 
  private:
   rt::Task<Result<void>> agree();

@@ -108,7 +108,7 @@ void ServerCredentials::configure(apiserver::ServerOptions& options) {
     return authorities_.operate(std::move(call), quorum::has_witness(membership_->store().status().members));
   };
   options.operations["service-account-keys"] = [this](apiserver::OperationCall call) {
-    return account_keys_.operate(std::move(call), ok());
+    return account_keys_.operate(std::move(call));
   };
 }
 
