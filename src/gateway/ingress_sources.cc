@@ -179,6 +179,7 @@ Environment IngressSources::environment(const api::Objects& classes, const Clust
   for (const TraefikKind& kind : kTraefikKinds)
     for (const api::Object& each : sources_.at(kind.name).informer->all())
       if (is_our_traefik_object(each, classes)) out.traefik[kind.name].push_back(each);
+  out.add_chart_objects();
   out.cluster_ranges = options_.cluster_ranges;
   out.node_addresses = facts.node_addresses;
   out.resolve = [this](const std::string& host) { return lookups_.addresses(host); };

@@ -52,10 +52,10 @@ TEST_CASE("what needs Traefik is a loss, unless Traefik is kept") {
   k3s.add("traefik.containo.us/v1alpha1", "Middleware", "b", "spec: {}");
   k3s.add("traefik.io/v1alpha1", "IngressRouteTCP", "c", "spec: {}");
   k3s.add("helm.cattle.io/v1", "HelmChartConfig", "traefik",
-          "spec: {valuesContent: '{service: {loadBalancerSourceRanges: [10.0.0.0/8]}, certResolvers: {le: "
+          "spec: {valuesContent: '{service: {loadBalancerClass: tailscale}, certResolvers: {le: "
           "{email: a@b}}}'}");
   for (const char* named : {"HTTPRoute kube-system/a", "Middleware kube-system/b",
-                            "IngressRouteTCP kube-system/c", "loadbalancersourceranges", "--acme-file"})
+                            "IngressRouteTCP kube-system/c", "service.loadbalancerclass", "--acme-file"})
     CHECK_THAT(k3s.losses(), Catch::Contains(named));
   CHECK(k3s.losses(true).empty());
 }

@@ -1,6 +1,8 @@
 #pragma once
 
 #include <map>
+#include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -21,7 +23,21 @@ Result<std::vector<EntryPoint>> parse_entry_points(std::string_view text);
 
 using ChartValues = std::multimap<std::string, std::string>;  // by dotted path, in lower case
 
-// Takes the ports that Traefik's chart opens on the nodes out of `values`, and returns them as settings.
-std::map<std::string, std::string> take_chart_ports(ChartValues& values);
+inline constexpr const char* kSourceRangesAnnotation =
+    "service.beta.kubernetes.io/load-balancer-source-ranges";
+
+struct ChartPorts {
+  std::map<std::string, std::string> settings;
+  std::map<std::string, std::vector<IpRange>> limited;  // by entry point: its clients outside the cluster
+  std::set<std::string> disabled;                       // entry points that Traefik would not have
+  std::set<std::string> unexposed;                      // the paths that keep web or websecure in the cluster
+  // Paths that cannot be applied, and the entry points that they close.
+  std::map<std::string, std::set<std::string>> unusable;
+  std::optional<int> redirect_port;  // of web
+  bool redirects_permanently = true;
+};
+
+// Takes the values that say where and to whom Traefik's chart opens its ports out of `values`.
+ChartPorts take_chart_ports(ChartValues& values);
 
 }  // namespace mk::gateway

@@ -2,6 +2,7 @@
 
 #include <map>
 
+#include "cluster/unapplied_values.h"
 #include "mk/api/views/corev1.h"
 #include "mk/base/strings.h"
 #include "mk/net/client.h"
@@ -37,13 +38,14 @@ struct ChartValue {
   const char *path, *setting, *value = nullptr;
 };
 constexpr ChartValue kChartValues[] = {
-    {R"(entrypoints\.web(secure)?\.forwardedheaders\.trustedips)", "trusted-proxies"},
-    {R"(entrypoints\.web(secure)?\.forwardedheaders\.insecure)", "trusted-proxies", "0.0.0.0/0,::/0"},
+    {R"(entrypoints\.web\.forwardedheaders\.trustedips)", "http-proxies"},
+    {R"(entrypoints\.web\.forwardedheaders\.insecure)", "http-proxies", "0.0.0.0/0,::/0"},
+    {R"(entrypoints\.websecure\.forwardedheaders\.trustedips)", "https-proxies"},
+    {R"(entrypoints\.websecure\.forwardedheaders\.insecure)", "https-proxies", "0.0.0.0/0,::/0"},
     {R"(entrypoints\.web(secure)?\.proxyprotocol\.trustedips)", "proxy-protocol"},
     {R"(entrypoints\.web(secure)?\.proxyprotocol\.insecure)", "proxy-protocol", "0.0.0.0/0,::/0"},
-    {R"(entrypoints\.web\.(redirectto|(http\.)?redirections\.entrypoint)(\..*)?)", "redirect-to-https",
-     "true"},
-    {R"(entrypoints\.web(secure)?\.(http\.)?middlewares)", "middlewares"},
+    {R"(entrypoints\.web\.(http\.)?middlewares)", "http-middlewares"},
+    {R"(entrypoints\.websecure\.(http\.)?middlewares)", "https-middlewares"},
     {R"(logs\.access\.enabled|accesslog(\.enabled)?)", "access-log"},
     {R"(providers\.kubernetescrd\.allowcrossnamespace)", "cross-namespace"},
     {R"(providers\.kubernetes(crd|ingress)\.allowexternalnameservices)", "external-names"},
@@ -78,6 +80,7 @@ Result<void> apply_setting(const std::string& name, const std::string& value, Se
     *flags.at(name) = *parse_boolean(value);
   } else if (ranges.contains(name)) {
     MK_ASSIGN(*ranges.at(name), parse_ranges(split_list(value)));
+    if (name == "trusted-proxies") out.options.http_proxies = out.options.https_proxies = {};
   } else if (name == "namespace-isolation") {
     out.enforces_isolation = value != "warn";
     if (value != "warn" && value != "enforce")
@@ -103,6 +106,8 @@ Result<void> apply_setting(const std::string& name, const std::string& value, Se
                                value.substr(slash + 1)};
   } else if (name == "middlewares") {
     out.middlewares = split_list(value);
+    out.http_middlewares.clear();
+    out.https_middlewares.clear();
   } else if (name == "acme-email") {
     if (!value.empty() && value.find('@') == std::string::npos)
       return invalid("the value must be an e-mail address");
@@ -153,6 +158,87 @@ void read_chart_resolver(const api::Object& config, const api::Json& tree, const
                         "mk's gateway does not give lego these variables: " + join(*unused, ", ")});
 }
 
+// The chart makes a TLSOption of each entry of tlsOptions.
+void take_tls_options(const api::Json& tree, ChartValues& values, Settings& out) {
+  for (const auto& each : api::object(tree, "tlsOptions")) {
+    if (!each.value().is_object()) continue;
+    api::JsonObject spec = each.value().get_object();
+    spec.erase("labels");
+    const std::string name(each.key());
+    api::Json option = api::JsonObject{{"kind", "TLSOption"}, {"spec", std::move(spec)}};
+    api::set(option, "metadata.namespace", kSystemNamespace);
+    api::set(option, "metadata.name", api::text(name));
+    out.tls_options.emplace_back(std::move(option));
+    const std::string prefix = "tlsoptions." + to_lower(name) + ".";
+    std::erase_if(values, [&prefix](const auto& value) { return value.first.starts_with(prefix); });
+  }
+}
+
+// These have no key in the ConfigMap, whose settings are for both ports.
+void take_port_settings(const api::Object& config, std::map<std::string, std::string>& settings,
+                        Settings& out, std::vector<Diagnostic>& findings) {
+  const auto take = [&settings](const char* name) {
+    const auto found = settings.extract(name);
+    return found ? split_list(found.mapped()) : std::vector<std::string>();
+  };
+  const auto take_ranges = [&](const char* name) {
+    const auto ranges = parse_ranges(take(name));
+    if (ranges.ok()) return *ranges;
+    findings.push_back({config, Diagnostic::Kind::kIgnored,
+                        "mk's gateway ignores a list of trustedIPs: " + ranges.error().message()});
+    return std::vector<IpRange>();
+  };
+  out.http_middlewares = take("http-middlewares");
+  out.https_middlewares = take("https-middlewares");
+  out.options.http_proxies = take_ranges("http-proxies");
+  out.options.https_proxies = take_ranges("https-proxies");
+}
+
+void restrict_ports(const ChartPorts& ports, const UnappliedValues& unapplied, Settings& out) {
+  std::vector<EntryPoint> all = out.entry_points;
+  all.insert(all.end(), {{"web", kHttpPort}, {"websecure", kHttpsPort}});
+  for (const EntryPoint& each : all) {
+    const auto limit = ports.limited.find(each.name);
+    if (unapplied.closes_all || unapplied.closed.contains(each.name) || ports.disabled.contains(each.name)) {
+      out.closed_ports.insert(each.port);
+    } else if (unapplied.closes_service) {
+      out.chart_limits.push_back({each.port, {}});
+    } else if (limit != ports.limited.end()) {
+      out.chart_limits.push_back({each.port, limit->second});
+    }
+  }
+}
+
+std::string closure_text(const UnappliedValues& unapplied) {
+  if (unapplied.closes_all) return "refuses all clients";
+  if (unapplied.closed.empty()) return "refuses clients outside the cluster";
+  return "refuses all clients of " +
+         join(std::vector(unapplied.closed.begin(), unapplied.closed.end()), " and ") +
+         (unapplied.closes_service ? ", and all clients outside the cluster" : "");
+}
+
+void report_unapplied(const api::Object& config, const ChartPorts& ports, const UnappliedValues& unapplied,
+                      std::vector<Diagnostic>& findings) {
+  if (!unapplied.closing.empty())
+    findings.push_back(
+        {config, Diagnostic::Kind::kRefused,
+         "mk's gateway " + closure_text(unapplied) +
+             ", because it cannot apply these values of Traefik's chart, which may restrict access: " +
+             list_paths(unapplied.closing) +
+             ". To serve without them, remove them from this object, or from its manifest"});
+  const std::string lead = "mk's gateway does not apply these values of Traefik's chart: ";
+  if (!unapplied.lost.empty())
+    findings.push_back({config, Diagnostic::Kind::kRefused, lead + list_paths(unapplied.lost)});
+  std::vector<std::string> notes;
+  if (!ports.unexposed.empty())
+    notes.push_back("mk's gateway refuses clients outside the cluster, as these values say: " +
+                    list_paths({ports.unexposed.begin(), ports.unexposed.end()}));
+  if (!unapplied.harmless.empty()) notes.push_back(lead + list_paths(unapplied.harmless));
+  if (join(unapplied.harmless, ",").find("dashboard") != std::string::npos)
+    notes.emplace_back("It has no dashboard; `mk console` shows the routes");
+  if (!notes.empty()) findings.push_back({config, Diagnostic::Kind::kIgnored, join(notes, ". ")});
+}
+
 void read_chart_config(const api::Object& config, const SecretLookup& find_secret, bool reads_dns,
                        Settings& out, std::vector<Diagnostic>& findings) {
   const MergedValues merged = merge_chart_values(config, find_secret);
@@ -163,17 +249,23 @@ void read_chart_config(const api::Object& config, const SecretLookup& find_secre
                             join(merged.unreadable, "; ")});
   ChartValues values;
   flatten_values("", merged.values, values);
-  std::map<std::string, std::string> settings = take_chart_ports(values);
+  out.chart_config = config;
+  take_tls_options(merged.values, values, out);
+  ChartPorts ports = take_chart_ports(values);
+  std::map<std::string, std::string>& settings = ports.settings;
+  if (ports.redirect_port) {
+    out.options.redirects_to_https = true;
+    out.options.redirect_port = *ports.redirect_port;
+    out.options.redirects_permanently = ports.redirects_permanently;
+  }
   const bool uses_dns = reads_dns && std::ranges::any_of(values, [](const auto& each) {
                           return each.first.ends_with(".dnschallenge.provider");
                         });
   if (uses_dns) read_chart_resolver(config, merged.values, find_secret, values, out.acme.dns, findings);
-  std::map<Diagnostic::Kind, std::vector<std::string>> unused;
+  ChartValues unused;
   std::vector<std::shared_ptr<const re2::RE2>> patterns;
   for (const ChartValue& row : kChartValues)
     patterns.push_back(make_pattern("^(?:" + std::string(row.path) + ")$"));
-  const auto protects =
-      make_pattern(R"(tlsoptions|tls\.options|sourceranges|middlewares|plugins|dnschallenge|eab\.)");
   bool has_dns_challenge = false, resolves_all = false;
   for (const auto& [path, value] : values) {
     has_dns_challenge |= path.find(".dnschallenge") != std::string::npos;
@@ -187,9 +279,7 @@ void read_chart_config(const api::Object& config, const SecretLookup& find_secre
     if (found == patterns.end() ||
         (!uses_dns &&
          std::string_view(kChartValues[found - patterns.begin()].setting).starts_with("acme-dns-"))) {
-      auto& list =
-          unused[matches_part(*protects, path) ? Diagnostic::Kind::kRefused : Diagnostic::Kind::kIgnored];
-      if (list.empty() || list.back() != path) list.push_back(path);
+      unused.emplace(path, value);
       continue;
     }
     const ChartValue& row = kChartValues[found - patterns.begin()];
@@ -200,22 +290,26 @@ void read_chart_config(const api::Object& config, const SecretLookup& find_secre
         path.find("dnschallenge.resolvers") != std::string::npos || path.find(".domain") != std::string::npos;
     setting = (is_list && !setting.empty() ? setting + "," : "") + (row.value == nullptr ? value : row.value);
   }
+  take_port_settings(config, settings, out, findings);
   if (has_dns_challenge && !uses_dns) settings.erase("acme-email");
   for (const auto& [name, value] : settings)
     if (name.starts_with("acme-dns-"))
       apply_dns_setting(config, name, value, find_secret, out, findings);
-    else if (const auto applied = apply_setting(name, value, out); !applied.ok())
+    else if (const auto applied = apply_setting(name, value, out); applied.ok())
+      continue;
+    else if (name == "http-port" || name == "https-port")
+      ports.unusable[name + " " + value].insert(name == "http-port" ? "web" : "websecure");
+    else
       findings.push_back({config, Diagnostic::Kind::kIgnored,
                           "mk's gateway ignores the value for " + name + ": " + applied.error().message()});
   out.acme.needs_resolver = !resolves_all;
-  for (const auto& [kind, paths] : unused) {
-    const std::string names = join(paths, ", ");
-    findings.push_back({config, kind,
-                        "mk's gateway does not apply these values of Traefik's chart: " + names +
-                            (names.find("dashboard") == std::string::npos
-                                 ? ""
-                                 : ". It has no dashboard; `mk console` shows the routes")});
+  UnappliedValues unapplied = judge_unapplied_values(unused);
+  for (const auto& [path, closed] : ports.unusable) {
+    unapplied.closing.push_back(path);
+    unapplied.closed.insert(closed.begin(), closed.end());
   }
+  restrict_ports(ports, unapplied, out);
+  report_unapplied(config, ports, unapplied, findings);
 }
 
 }  // namespace

@@ -41,8 +41,13 @@ struct Settings {
   bool gives_own_addresses = false;  // to the Gateways that request no address too
   std::vector<IpRange> proxy_protocol;
   api::Key default_certificate;
-  std::vector<std::string> middlewares;  // for every Ingress and IngressRoute
-  bool lacks_chart_values = false;       // they may name middlewares, so those routes are closed
+  std::vector<std::string> middlewares;                          // for every Ingress and IngressRoute
+  std::vector<std::string> http_middlewares, https_middlewares;  // the same, for one port
+  api::Object chart_config;
+  std::vector<ClientLimit> chart_limits;  // they admit the cluster too
+  std::set<int> closed_ports;             // to every client
+  std::vector<api::Object> tls_options;   // that the chart would create
+  bool lacks_chart_values = false;        // they may name middlewares, so those routes are closed
   bool serves_nginx = false, follows_external_names = true, crosses_namespaces = false;
   AcmeSettings acme;
   api::Object dns_source;          // the ConfigMap or the HelmChartConfig that names the DNS provider

@@ -246,14 +246,18 @@ TEST_CASE("the values and arguments of Traefik's chart become settings") {
       "tlsOptions: {default: {minVersion: VersionTLS13}}\r\nresources: {limits: {cpu: 1}}\r\n");
   const Settings read = read_settings({}, config, {}, findings);
   CHECK(read.options.redirects_to_https);
-  CHECK(ranges_text(read.options.trusted_proxies) == "10.0.0.0/8,192.0.2.1/32,fd00::/8");
+  CHECK((read.options.trusts(kHttpPort, "10.1.2.3") && !read.options.trusts(kHttpsPort, "10.1.2.3")));
+  CHECK(ranges_text(read.options.https_proxies) == "192.0.2.1/32,fd00::/8");
+  const Settings replaced =
+      read_settings(object_of("{data: {trusted-proxies: 192.0.2.9}}"), config, {}, findings);
+  CHECK((replaced.options.trusts(kHttpPort, "192.0.2.9") && !replaced.options.trusts(kHttpPort, "10.1.2.3")));
+  findings.pop_back();
   CHECK((read.acme.email == "Ops@shop.example" && read.acme.challenge == "tls-alpn-01" &&
          !read.acme.is_automatic()));
-  REQUIRE(findings.size() == 2);
-  CHECK((findings[0].kind == gateway::Diagnostic::Kind::kRefused &&
-         findings[0].message.ends_with("tlsoptions.default.minversion")));
-  CHECK((findings[1].kind == gateway::Diagnostic::Kind::kIgnored &&
-         findings[1].message.ends_with("resources.limits.cpu")));
+  CHECK(read.tls_options.size() == 1);
+  REQUIRE(findings.size() == 1);
+  CHECK((findings[0].kind == gateway::Diagnostic::Kind::kIgnored &&
+         findings[0].message.ends_with("resources.limits.cpu")));
   CHECK_FALSE(read_settings(object_of("{data: {redirect-to-https: 'False'}}"), config, {}, findings)
                   .options.redirects_to_https);
 }
@@ -273,9 +277,9 @@ TEST_CASE("the values of Traefik's chart come from all sources, and an unreadabl
   };
   const std::string two =
       "valuesContent: '{ports: {web: {middlewares: [a], redirectTo: websecure}}}', values: " + naming("b");
-  CHECK(join(read(two).middlewares, ",") == "b");
+  CHECK(join(read(two).http_middlewares, ",") == "b");
   const Settings three = read(two + ", valuesSecrets: [{name: s, keys: [good, empty]}]");
-  CHECK(join(three.middlewares, ",") == "c");
+  CHECK(join(three.http_middlewares, ",") == "c");
   CHECK(three.options.redirects_to_https);
   CHECK(findings.empty());
 

@@ -5,6 +5,7 @@
 #include "ingress/acme_names.h"
 #include "ingress/canaries.h"
 #include "ingress/certificates.h"
+#include "ingress/client_limits.h"
 #include "ingress/dialects.h"
 #include "ingress/ingress_hosts.h"
 #include "ingress/isolation.h"
@@ -434,6 +435,7 @@ Report add_ingresses(std::vector<Object> ingresses, const World& world, Table& o
   translation.closures.apply();
   add_stream_routes(read_stream_routes(translation), translation);
   sort_routes(out.tunnels);
+  limit_clients(translation);
   report_forbidden_routes(owners, translation);
   hosts.share_tls_options();
   translation.keep_foreign_tls_options_off();

@@ -37,6 +37,7 @@ std::vector<Diagnostic> review(const std::vector<api::Object>& objects) {
   environment.settings =
       read_settings(world.config_map({kSystemNamespace, kSettingsName}),
                     getter("HelmChartConfig")({kSystemNamespace, "traefik"}), world.secret, out, defaults);
+  environment.add_chart_objects();
   if (environment.settings.acme.dns.is_on())
     out.push_back({environment.settings.dns_source, Diagnostic::Kind::kIgnored,
                    "Unlike in Traefik, a CNAME at _acme-challenge is followed only for the names in "

@@ -126,7 +126,7 @@ TEST_CASE("the ports that Traefik's chart exposes become entry points") {
         "8080 dns/udp=53");
   CHECK(read("ports: {db: {port: 5432, expose: {default: false}}, traefik: {port: 8080, expose: true}}") ==
         "80 with findings");
-  CHECK(read(ssh + "service: {loadBalancerSourceRanges: [10.0.0.0/8]}") == "80 with findings");
+  CHECK(read(ssh + "service: {loadBalancerSourceRanges: [10.0.0.0/8]}") == "80 ssh=22");
   CHECK(read(ssh + "service: {type: ClusterIP}") == "80 with findings");
   for (const char* text :
        {"ssh", "ssh=0", "ssh=70000", "api=6443", "web=81", "a=1,b=1", "a=1,a=2", "a_b=1", "a=1/sctp"})

@@ -232,6 +232,24 @@ void apply_transport(const TraefikObject& transport, Backend& backend) {
   backend.proof = std::make_shared<const net::ServerProof>(std::move(proof));
 }
 
+void add_entry_middlewares(const std::vector<std::string>& ids, Translation& translation, Policy& policy) {
+  for (const std::string& id : ids)
+    add_middleware("the setting middlewares", translation.find_by_id("Middleware", id, {}), translation,
+                   policy);
+}
+
+void add_port_section(bool is_for_https, const std::vector<std::string>& ids, Translation& translation,
+                      Policy& policy) {
+  std::vector<StepDescription>& steps = policy.route.steps;
+  const auto first = std::ssize(steps);
+  add_entry_middlewares(ids, translation, policy);
+  const auto count = std::ssize(steps) - first;
+  if (count == 0) return;
+  if (const auto added = policy.add(spec::PortSection{is_for_https, count}); !added.ok())
+    return policy.refuse("the middlewares of an entry point", added.error().message());
+  std::rotate(steps.begin() + first, steps.end() - 1, steps.end());
+}
+
 }  // namespace
 
 Result<api::Object> find_middleware(const std::string& source, const api::Json& reference,
@@ -260,9 +278,10 @@ void begin_policy(const std::string& source, const Result<api::Object>& tls_opti
   add_tls_option(source, tls_option, translation, policy);
   if (translation.settings.lacks_chart_values)
     policy.refuse("the HelmChartConfig kube-system/traefik", "some of its values cannot be read");
-  for (const std::string& id : translation.settings.middlewares)
-    add_middleware("the setting middlewares", translation.find_by_id("Middleware", id, {}), translation,
-                   policy);
+  const Settings& settings = translation.settings;
+  add_entry_middlewares(settings.middlewares, translation, policy);
+  add_port_section(false, settings.http_middlewares, translation, policy);
+  add_port_section(true, settings.https_middlewares, translation, policy);
 }
 
 bool is_https_port(corev1::ServicePort port) {

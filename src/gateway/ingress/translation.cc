@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "mk/api/patch.h"
 #include "mk/base/strings.h"
 #include "mk/base/url_parts.h"
 #include "mk/base/utf8.h"
@@ -50,6 +51,22 @@ const std::vector<api::Object>& Environment::objects(const std::string& kind) co
   static const std::vector<api::Object> kNone;
   const auto found = traefik.find(kind);
   return found == traefik.end() ? kNone : found->second;
+}
+
+void Environment::add_chart_objects() {
+  for (const api::Object& option : settings.tls_options) {
+    std::vector<api::Object>& all = traefik["TLSOption"];
+    bool exists = false;
+    for (api::Object& each : all) {
+      // Only one default counts, whatever its namespace.
+      if (each.name() != option.name() || (each.ns() != option.ns() && each.name() != "default")) continue;
+      exists = true;
+      auto merged =
+          api::apply_merge_patch(each.json(), api::JsonObject{{"spec", api::object(option.json(), "spec")}});
+      each = merged.ok() ? api::Object(std::move(*merged)) : option;
+    }
+    if (!exists) all.push_back(option);
+  }
 }
 
 RouteOwners::RouteOwners(const std::vector<api::Object>& ingresses, const Environment& environment) {

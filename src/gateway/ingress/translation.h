@@ -35,6 +35,7 @@ struct Environment {
   std::map<std::string, std::string> dns_failures;  // of this server's last orders, by name
 
   const std::vector<api::Object>& objects(const std::string& kind) const;  // of Traefik
+  void add_chart_objects();  // from `settings`; as in Helm, they patch the objects that exist
 };
 
 // The Ingresses and Traefik's routes, by the names of their routes.

@@ -141,6 +141,15 @@ bool is_false_auth_server(const Route& route, const net::Request& request) {
          (route.rule ? route.rule->hosts().empty() : route.path == "/");
 }
 
+net::Response redirect_to_https(const Options& options, const Asked& asked) {
+  const bool is_get = asked.request.method == "GET";
+  const int permanent = is_get ? 301 : 308, temporary = is_get ? 302 : 307;
+  const std::string port =
+      options.redirect_port == kHttpsPort ? "" : ":" + std::to_string(options.redirect_port);
+  return redirect_response(options.redirects_permanently ? permanent : temporary,
+                           "https://" + asked.host + port + asked.request.target);
+}
+
 }  // namespace
 
 rt::Task<> respond(std::shared_ptr<net::Exchange> exchange, net::Response response) {
@@ -185,6 +194,8 @@ rt::Task<> Front::stop() {
 rt::Task<> Front::answer(ExchangePtr exchange, Door door) {
   const Options& options = table_->options;
   if (door.port == options.metrics_port) return respond(exchange, metrics_for(*exchange));
+  if (!options.limits.empty() && !options.admits(door.port, exchange->remote_address()))
+    return refuse(std::move(exchange), 403, "this port does not admit this client");
   Way way{table_, nullptr, nullptr, door};
   auto normalized = normalize_request(exchange->request());
   if (!normalized.ok()) return refuse(std::move(exchange), 400, normalized.error().message());
@@ -196,8 +207,7 @@ rt::Task<> Front::answer(ExchangePtr exchange, Door door) {
     return refuse(std::move(exchange), 421, "this host needs a connection of its own");
   if (options.redirects_to_https && door.port == kHttpPort && !request.path().starts_with(kChallengePath) &&
       !client_uses_https(*exchange, *table_, door))
-    return respond(std::move(exchange), redirect_response(request.method == "GET" ? 301 : 308,
-                                                          "https://" + asked.host + request.target));
+    return respond(std::move(exchange), redirect_to_https(options, asked));
   MatchBudget budget;
   {
     const MatchBudget::Scope scope(budget);

@@ -30,9 +30,7 @@ void begin_flow(Flow& flow, const Way& way) {
   flow.forwarded_for = split_list(flow.request.headers.get("X-Forwarded-For"));
   if (!flow.forwarded_for.empty()) flow.forwarded_for.pop_back();
   for (auto each = flow.forwarded_for.rbegin();
-       each != flow.forwarded_for.rend() &&
-       net::is_in_ranges(flow.client, way.table->options.trusted_proxies);
-       ++each)
+       each != flow.forwarded_for.rend() && way.table->options.trusts(way.door.port, flow.client); ++each)
     flow.client = *each;
 }
 
@@ -116,7 +114,9 @@ rt::Task<> Front::answer_with_flow(ExchangePtr exchange, Way way) {
   Verdict verdict = refusal(way);
   for (std::size_t at = 0; !verdict && at < route.compiled.size(); ++at) {
     const Step& step = *route.compiled[at];
-    if (step.run) {
+    if (step.section.count > 0) {
+      if (step.section.is_for_https != way.door.encrypted) at += static_cast<std::size_t>(step.section.count);
+    } else if (step.run) {
       const MatchBudget::Scope scope(flow.matching);
       verdict = step.run(flow);
     } else {

@@ -39,6 +39,7 @@ std::optional<net::Passage> Front::choose_tunnel(const std::string& host, int po
 rt::Task<> Front::pass_whole(std::unique_ptr<net::RawStream> client, Way way) {
   const auto* peer = dynamic_cast<const net::RemotePeer*>(client.get());
   const std::string address = peer == nullptr ? "" : peer->remote_address();
+  if (!way.table->options.admits(way.door.port, address)) co_return;
   const auto admits = [&address](const std::vector<IpRange>& list) {
     return net::is_in_ranges(address, list);
   };
@@ -68,6 +69,8 @@ rt::Task<> Front::pass_whole(std::unique_ptr<net::RawStream> client, Way way) {
 }
 
 std::optional<net::UdpTarget> Front::choose_udp_target(int port) {
+  // The client of a datagram is unknown here, so a limit refuses all.
+  if (!table_->options.admits(port, "")) return std::nullopt;
   Way way{table_, table_->find_tunnel("", port), nullptr, {port, false}};
   if (way.route == nullptr || way.route->forbidden) return std::nullopt;
   way.backend = choose_backend(*way.route);

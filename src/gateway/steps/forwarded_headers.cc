@@ -98,14 +98,17 @@ std::string_view wanted_upgrade(const net::Exchange& exchange) {
   return {};
 }
 
-bool is_from_trusted_proxy(const net::Exchange& exchange, const Table& table) {
-  const auto& trusted = table.options.trusted_proxies;
-  return !trusted.empty() && net::is_in_ranges(exchange.remote_address(), trusted);
+bool is_from_trusted_proxy(const net::Exchange& exchange, const Table& table, Door door) {
+  const Options& options = table.options;
+  // Most gateways trust no proxy, and need not format the address.
+  if (options.trusted_proxies.empty() && options.http_proxies.empty() && options.https_proxies.empty())
+    return false;
+  return options.trusts(door.port, exchange.remote_address());
 }
 
 bool client_uses_https(const net::Exchange& exchange, const Table& table, Door door) {
   const std::string told = to_lower(exchange.request().headers.get("X-Forwarded-Proto"));
-  if (told.empty() || !is_from_trusted_proxy(exchange, table)) return door.encrypted;
+  if (told.empty() || !is_from_trusted_proxy(exchange, table, door)) return door.encrypted;
   return told == "https" || told == "wss";
 }
 
@@ -113,7 +116,7 @@ net::Request with_forwarded_headers(const net::Exchange& exchange, const net::Re
                                     const Table& table, Door door) {
   net::Request out(from.method, from.target);
   for (const auto& [name, value] : from.headers.all()) out.headers.add(name, value);  // with room for more
-  const bool is_trusted = is_from_trusted_proxy(exchange, table);
+  const bool is_trusted = is_from_trusted_proxy(exchange, table, door);
   leave_out_own(out.headers, is_trusted);
   if (!exchange.body_follows() && expects_continue(from)) out.headers.remove("Expect");  // it did not wait
   std::string client = exchange.remote_address();

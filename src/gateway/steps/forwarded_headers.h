@@ -14,7 +14,7 @@ void leave_out_own(net::Headers& headers, bool is_from_trusted_proxy = false);
 std::string_view wanted_upgrade(const net::Exchange& exchange);
 std::string host_of(const net::Request& request);  // in lower case, without a port
 bool expects_continue(const net::Request& request);
-bool is_from_trusted_proxy(const net::Exchange& exchange, const Table& table);
+bool is_from_trusted_proxy(const net::Exchange& exchange, const Table& table, Door door);
 // Whether the client used HTTPS, with the gateway or with a trusted proxy.
 bool client_uses_https(const net::Exchange& exchange, const Table& table, Door door);
 

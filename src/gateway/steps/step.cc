@@ -55,6 +55,11 @@ Result<Step> make_step(const spec::BodyLimit& given) {
   }};
 }
 
+Result<Step> make_step(const spec::PortSection& given) {
+  if (given.count <= 0) return invalid("a section must have a step");
+  return Step{nullptr, nullptr, given};
+}
+
 Result<Step> make_step(const spec::Retry& given) {
   const auto attempts = std::min(given.attempts, kAttemptsMax);
   if (attempts <= 0) return invalid("attempts must be at least 1");

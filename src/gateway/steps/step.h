@@ -79,6 +79,7 @@ using Verdict = std::optional<net::Response>;  // nullopt: the request goes on
 struct Step {
   std::function<Verdict(Flow&)> run;
   std::function<rt::Task<Verdict>(Flow&)> run_async = nullptr;
+  spec::PortSection section = {};  // a step with a count has no function
 };
 
 // kInvalid names what is wrong. Only running the step needs a network or a clock.
@@ -110,6 +111,7 @@ Result<Step> make_step(const spec::Redirect& given);
 Result<Step> make_step(const spec::RedirectRegex& given);
 Result<Step> make_step(const spec::RedirectScheme& given);
 Result<Step> make_step(const spec::ReplacePath& given);
+Result<Step> make_step(const spec::PortSection& given);
 Result<Step> make_step(const spec::Retry& given);
 Result<Step> make_step(const spec::Rewrite& given);
 Result<Step> make_step(const spec::Snippet& given);

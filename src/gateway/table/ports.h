@@ -2,6 +2,9 @@
 
 #include <compare>
 #include <string>
+#include <vector>
+
+#include "mk/base/ip.h"
 
 namespace mk::gateway {
 
@@ -45,6 +48,11 @@ struct Door {
   bool encrypted = false;
 
   auto operator<=>(const Door&) const = default;
+};
+
+struct ClientLimit {
+  int port = kHttpPort;           // as routes name it
+  std::vector<IpRange> admitted;  // all other clients are refused
 };
 
 // The socket of a door on this node.

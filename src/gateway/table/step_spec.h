@@ -139,6 +139,12 @@ struct ReplacePath {
   std::string regex = {}, replacement = {};
 };
 
+// The next `count` steps apply at only one of the two ports of Ingresses.
+struct PortSection {
+  bool is_for_https = false;
+  std::int64_t count = 0;
+};
+
 struct Retry {
   std::int64_t attempts = 0;
 };
@@ -169,7 +175,7 @@ using StepSpec =
                  spec::ClientCertificate, spec::Compress, spec::ErrorPages, spec::FixedResponse,
                  spec::ForwardAuth, spec::Headers, spec::InFlightLimit, spec::RateLimit, spec::Redirect,
                  spec::RedirectRegex, spec::RedirectScheme, spec::ReplacePath, spec::Retry, spec::Rewrite,
-                 spec::Snippet, spec::SnippetRequestHeaders, spec::StripPrefix>;
+                 spec::Snippet, spec::SnippetRequestHeaders, spec::StripPrefix, spec::PortSection>;
 
 // The format has no names, so only the same executable can read it. Equal steps have equal encodings.
 api::Json encode_step(const StepSpec& step);

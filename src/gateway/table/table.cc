@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <tuple>
 
+#include "mk/base/ip_set.h"
 #include "mk/base/strings.h"
 #include "table/match_budget.h"
 #include "table/normalize.h"
@@ -280,6 +281,26 @@ const Route* Table::find_tunnel(const std::string& host, int port) const {
 }
 
 // A port that any Gateway may ask for must not displace the spare port of another one.
+bool Options::trusts(int port, std::string_view proxy) const {
+  const auto lists = [proxy](const std::vector<IpRange>& ranges) {
+    return !ranges.empty() && net::is_in_ranges(proxy, ranges);
+  };
+  return lists(trusted_proxies) || (port == kHttpPort && lists(http_proxies)) ||
+         (port == kHttpsPort && lists(https_proxies));
+}
+
+bool Options::admits(int port, std::string_view client) const {
+  return std::ranges::all_of(limits, [&](const ClientLimit& each) {
+    return each.port != port || net::is_in_ranges(client.substr(0, client.find('%')), each.admitted);
+  });
+}
+
+std::vector<IpRange> Options::admitted_of(int port, std::vector<IpRange> clients) const {
+  for (const ClientLimit& each : limits)
+    if (each.port == port) clients = IpSet(std::move(clients)).intersection(IpSet(each.admitted)).ranges();
+  return clients;
+}
+
 void Table::bind_doors() {
   for (const Door& each : doors)
     if (space_of(each.port) != kNodePorts) bindings.push_back({each, own_port_name(each.port)});

@@ -201,6 +201,14 @@ struct Options {
   std::vector<IpRange> trusted_proxies, metrics_clients;
   bool redirects_to_https = false, logs_requests = false;
   int metrics_port = 0;  // 0: there are no metrics
+  int redirect_port = kHttpsPort;
+  bool redirects_permanently = true;
+  std::vector<ClientLimit> limits = {};                        // a client must pass all that are for its port
+  std::vector<IpRange> http_proxies = {}, https_proxies = {};  // trusted at that port of Ingresses alone
+
+  bool trusts(int port, std::string_view proxy) const;
+  bool admits(int port, std::string_view client) const;
+  std::vector<IpRange> admitted_of(int port, std::vector<IpRange> clients) const;
 };
 
 // All that the process which answers requests is told.

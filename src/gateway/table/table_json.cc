@@ -163,7 +163,16 @@ JsonObject options_object(const Table& table) {
                                {"asks", tls.asks_for_certificate}});
   for (const auto& [host, pair] : table.edge.acme_certificates)
     challenges.push_back(to_object(Certificate{{host}, pair}));
-  return {{"trustedProxies", api::text(ranges_text(table.options.trusted_proxies))},
+  api::JsonArray limits;
+  for (const ClientLimit& each : table.options.limits)
+    limits.push_back(
+        api::JsonObject{{"port", each.port}, {"admitted", api::text(ranges_text(each.admitted))}});
+  return {{"limits", std::move(limits)},
+          {"httpProxies", api::text(ranges_text(table.options.http_proxies))},
+          {"httpsProxies", api::text(ranges_text(table.options.https_proxies))},
+          {"redirectPort", table.options.redirect_port},
+          {"redirectsPermanently", table.options.redirects_permanently},
+          {"trustedProxies", api::text(ranges_text(table.options.trusted_proxies))},
           {"metricsClients", api::text(ranges_text(table.options.metrics_clients))},
           {"redirect", table.options.redirects_to_https},
           {"log", table.options.logs_requests},
@@ -179,6 +188,13 @@ void read_options(const Json& json, Table& out) {
   out.options = {ip_ranges(api::str(json, "trustedProxies")), ip_ranges(api::str(json, "metricsClients")),
                  api::flag(json, "redirect"), api::flag(json, "log"),
                  static_cast<int>(api::num(json, "metricsPort"))};
+  out.options.http_proxies = ip_ranges(api::str(json, "httpProxies"));
+  out.options.https_proxies = ip_ranges(api::str(json, "httpsProxies"));
+  out.options.redirect_port = static_cast<int>(api::num(json, "redirectPort", kHttpsPort));
+  out.options.redirects_permanently = api::flag(json, "redirectsPermanently", true);
+  for (const Json& each : api::list(json, "limits"))
+    out.options.limits.push_back(
+        {static_cast<int>(api::num(each, "port")), ip_ranges(api::str(each, "admitted"))});
   out.sources = ip_ranges(api::str(json, "sources"));
   out.relays = ip_ranges(api::str(json, "relays"));
   out.edge.proxy_protocol = ip_ranges(api::str(json, "proxyProtocol"));
