@@ -644,9 +644,10 @@ purge() (
       -type f -name '*-[0-9][0-9][0-9][0-9][0-9][0-9][0-9][0-9][0-9][0-9]*' ! -path "$data/agent/*" -print 2> /dev/null |
       sed 's,/\.mk-trash$,,; s,/site/keys$,,'
   }
-  # No backup could be read again without a password that the owner has never printed.
+  # No backup could be read again without a password that the owner has never printed. The first server has it.
   unsaved_password() {
-    [ -e "$data/server/backup/password-shown" ] || ls "$data/server/backup/password-shared" 2> /dev/null
+    [ -e "$data/server/backup/password-shown" ] || [ -e "$data/server/joined" ] ||
+      ls "$data/server/backup/password-shared" 2> /dev/null
   }
   kept=$nl$(mount_points; owners_data; unsaved_password)$nl
   erase_below() {

@@ -53,6 +53,7 @@ MANAGED_KEYS = {
     "mk.io/holds-server-files": ("PersistentVolume annotation", "a directory of its node's server that lies in the volume"),
     "mk.io/last-backup": ("PersistentVolume annotation", "the time of its newest backup"),
     "mk.io/not-saved": ("PersistentVolume annotation", "why the newest backup has not saved it"),
+    "mk.io/former-node": ("PersistentVolume annotation", "the source of its last move, which may read it"),
     "mk.io/move-from": ("PersistentVolume annotation",
                         "the node that it is [moving](../storage.md#moving-a-volume) from, or was on before a restore"),
     "mk.io/move-to": ("PersistentVolume annotation", "the node that it is moving to"),

@@ -48,6 +48,7 @@ Object with_hold(const Object& volume, const Hold& hold) {
   write(kRestore, hold.mode == HoldMode::kNone || hold.is_withdrawn ? "" : record::name_of(hold.mode));
   write(kMoveFrom, hold.from);
   write(kMoveTo, hold.to);
+  if (hold.mode == HoldMode::kMove) write(kFormerNode, hold.from);
   write(kRestoreFrom, "");
   write(kRequestedIn, "");
   return out.finish();

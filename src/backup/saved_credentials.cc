@@ -80,6 +80,15 @@ Result<CredentialsFile> read_credentials_file(const Catalog& catalog) {
   return api::record::parse<CredentialsFile>(text, {limits::kDestinationResponse, "backups"});
 }
 
+Result<void> seal_credentials_file(const Catalog& catalog, const SealedCredentials& content,
+                                   const std::string& digest) {
+  const Destination& destination = catalog.destination();
+  const CredentialsFile file{digest, instance::seal_secrets(api::to_json(api::record::encode(content)),
+                                                            destination.passwords().back())};
+  return catalog.store().write(credentials_path(destination.epoch()),
+                               api::to_json(api::record::encode(file)));
+}
+
 Result<void> write_credentials_file(const Catalog& catalog, const PresentCredentials& present,
                                     const std::string& site) {
   const Destination& destination = catalog.destination();
@@ -87,12 +96,8 @@ Result<void> write_credentials_file(const Catalog& catalog, const PresentCredent
   if (stored.ok() && stored->digest == present.digest) return ok();
   // The holder of a retired password must not find a token that was rotated just before it.
   if (destination.epoch() > 0) MK_TRY(catalog.store().remove(credentials_path(destination.epoch() - 1)));
-  const SealedCredentials content{site, present.secrets, instance::to_json(present.revocations)};
-  const CredentialsFile file{
-      present.digest,
-      instance::seal_secrets(api::to_json(api::record::encode(content)), destination.passwords().back())};
-  return catalog.store().write(credentials_path(destination.epoch()),
-                               api::to_json(api::record::encode(file)));
+  return seal_credentials_file(catalog, {site, present.secrets, instance::to_json(present.revocations)},
+                               present.digest);
 }
 
 Result<SealedCredentials> open_credentials_file(const Catalog& catalog) {
@@ -102,16 +107,34 @@ Result<SealedCredentials> open_credentials_file(const Catalog& catalog) {
   return api::record::parse<SealedCredentials>(*text, own_data(8));
 }
 
-rt::Task<Result<void>> update_present_disk(const Run& run, std::string address, std::string digest) {
+// The file keeps its keys, tokens and nodes. Without a digest, the next backup replaces it.
+Result<void> add_deleted_credentials(const Catalog& catalog, const std::vector<std::string>& uids) {
+  auto content = open_credentials_file(catalog);
+  if (!content.ok()) return content.error().is(Reason::kNotFound) ? ok() : content.error();
+  instance::Revocations revocations = instance::parse_revocations(content->revocations);
+  std::vector<std::string>& deleted = revocations.deleted_bootstrap_tokens;
+  const std::size_t before = deleted.size();
+  for (const std::string& uid : uids)
+    if (std::ranges::count(deleted, uid) == 0) deleted.push_back(uid);
+  content->revocations = instance::to_json(revocations);
+  return deleted.size() == before ? ok() : seal_credentials_file(catalog, *content, "");
+}
+
+// A restored site without a schedule may be a trial. Its keys and its password must not replace those of the
+// original, unless its owner makes a backup.
+rt::Task<Result<void>> update_present_disk(const Run& run, std::string address, PresentCredentials present) {
   const instance::Options& options = run.server.options;
   MK_CO_ASSIGN(Ledger ledger, co_await open_ledger(run, address));
-  if (ledger.manifests.empty()) co_return write_file(digest_path(options, address), digest, 0600);
-  // A restored site without a schedule is a trial, whose removals must not reach the original's record.
-  const bool is_restored = ledger.manifests.back().cluster != run.server.files.cluster_id;
-  const bool is_trial = is_restored && options.backup_schedule_cron.empty() &&
-                        !is_retired(options, ledger.catalog.destination().passwords().back());
-  co_return is_trial ? write_file(digest_path(options, address), digest, 0600)
-                     : co_await save_credentials(run, ledger);
+  if (!ledger.manifests.empty()) {
+    const bool has_made_newest = ledger.manifests.back().cluster == run.server.files.cluster_id;
+    if (has_made_newest || !options.backup_schedule_cron.empty())
+      co_return co_await save_credentials(run, ledger);
+    MK_CO_TRY(co_await run.blocking(
+        [catalog = ledger.catalog, uids = present.revocations.deleted_bootstrap_tokens] {
+          return add_deleted_credentials(catalog, uids);
+        }));
+  }
+  co_return write_file(digest_path(options, address), present.digest, 0600);
 }
 
 enum class Delivery { kComplete, kDiskAway };
@@ -126,8 +149,7 @@ rt::Task<Result<Delivery>> update_destination(const Run& run, std::string addres
   });
   const auto saved = read_file(digest_path(options, address));
   if (!saved.ok()) MK_CO_TRY(write_file(digest_path(options, address), present.digest, 0600));
-  if (saved.ok() && *saved != present.digest)
-    MK_CO_TRY(co_await update_present_disk(run, address, present.digest));
+  if (saved.ok() && *saved != present.digest) MK_CO_TRY(co_await update_present_disk(run, address, present));
   Delivery out = Delivery::kComplete;
   if (records.size() < 2) co_return out;
   // Several disks take turns at this address, and each gets the news when it returns.
@@ -144,7 +166,7 @@ rt::Task<Result<Delivery>> update_destination(const Run& run, std::string addres
       out = Delivery::kDiskAway;
       continue;
     }
-    MK_CO_TRY(co_await update_present_disk(run, address, present.digest));
+    MK_CO_TRY(co_await update_present_disk(run, address, present));
     MK_CO_TRY(write_file(digest_path(options, address, mounted), present.digest, 0600));
   }
   co_return out;

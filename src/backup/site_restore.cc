@@ -172,7 +172,8 @@ Result<void> restore_site_from(instance::Options& options, const Choice& choice,
     fmt::print("The old server's settings are in {}, without its name and addresses.\n", settings);
   if (options.backup_schedule_cron.empty())
     fmt::print(
-        "warning: backup-schedule-cron is empty, so this server makes no scheduled backups. Unless this is a "
+        "warning: backup-schedule-cron is empty, so this server makes no scheduled backups, and records "
+        "rotated keys only with `mk backup now`. Unless this is a "
         "trial, remove that setting from {} and its drop-ins\n",
         options.config_file);
   const auto volumes = std::ranges::count_if(manifest.entries, [](const Entry& each) {

@@ -1,6 +1,4 @@
 #include "mk/volumes/trash_collector.h"
-#include "mk/api/mirror.h"
-#include "mk/api/volume_matching.h"
 #include "mk/base/strings.h"
 
 #include <fmt/core.h>
@@ -126,19 +124,12 @@ std::int64_t Trash::reclaimable(const std::string& path) const {
   return out;
 }
 
-std::vector<Trash::Superseded> Trash::superseded() const {
-  std::vector<Superseded> out;
+std::vector<TrashEntry> Trash::superseded() const {
+  std::vector<TrashEntry> out;
   for (const TrashDirectory& directory : directories())
-    for (const std::string& id : directory.ids()) {
-      const TrashEntry entry = directory.read(id);
-      if (entry.reason != TrashReason::kMoved && !entry.is_outdated) continue;
-      const api::Object volume(entry.volume_object);
-      Superseded found{id, entry.time};
-      for (const std::string_view label :
-           {api::volume::kLocalPathNode, api::mirror::kNodeLabels[0], api::mirror::kNodeLabels[1]})
-        if (!volume.label(label).empty()) found.nodes.emplace_back(volume.label(label));
-      if (!found.nodes.empty()) out.push_back(std::move(found));
-    }
+    for (const std::string& id : directory.ids())
+      if (TrashEntry entry = directory.read(id); entry.reason == TrashReason::kMoved || entry.is_outdated)
+        out.push_back(std::move(entry));
   return out;
 }
 

@@ -307,19 +307,14 @@ TEST_CASE("the trash gives up scratch data, then what has a better copy, and a d
   Site site;
   const std::string deleted = site.put();
   const std::string replaced = site.put([](auto& entry) { entry.reason = TrashReason::kReplaced; });
-  const auto put_superseded = [&site](const std::string& node, bool is_outdated) {
-    return site.put([&](TrashEntry& entry) {
-      entry.reason = is_outdated ? TrashReason::kDeleted : TrashReason::kMoved;
-      entry.is_outdated = is_outdated;
-      entry.volume_object = *api::parse_yaml("metadata: {labels: {mk.io/local-path-node: " + node + "}}");
-    });
+  const auto put_moved = [&site] {
+    return site.put([](auto& entry) { entry.reason = TrashReason::kMoved; });
   };
-  const std::string moved = put_superseded("till", false), outdated = put_superseded("till", true);
-  const std::string moved_to_lost_node = put_superseded("lost", false);
+  const std::string moved = put_moved(), outdated = site.put([](auto&entry) { entry.is_outdated = true; });
+  const std::string moved_to_lost_node = put_moved();
   const std::string scratch = site.put([](auto& entry) { entry.retention = 0; });
-  Ids confirmed;
-  for (const Trash::Superseded& each : site.trash.superseded())
-    if (each.nodes == Ids{"till"}) confirmed.push_back(each.id);
+  CHECK(site.trash.superseded().size() == 3);
+  const Ids confirmed{moved, outdated};
   REQUIRE(site.trash.set_better_copies(confirmed).ok());
   REQUIRE(site.trash.free_up(site.disk, INT64_MAX / 2, 0).ok());
   const Ids order{scratch, moved, outdated, deleted, replaced, moved_to_lost_node};

@@ -9,6 +9,10 @@
 // What a PersistentVolume shows of its VolumeOperation. All pure.
 namespace mk::api::volume {
 
+// Annotation of a volume: the source of its last move. That node may read the volume, to learn whether the
+// entry in its trash still has a better copy.
+inline constexpr std::string_view kFormerNode = "mk.io/former-node";
+
 // Annotation of a volume: the Hold, as JSON.
 inline constexpr std::string_view kOperation = "mk.io/operation";
 

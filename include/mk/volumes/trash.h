@@ -52,13 +52,9 @@ class Trash {
   // Removes all pins of the holder, which needs no free space. `path` is as for list().
   Result<void> release(const std::string& holder, const std::string& path = "") const;
 
-  // The source of a move, or an outdated replica. Its volume was on these nodes at that time.
-  struct Superseded {
-    std::string id, time;
-    std::vector<std::string> nodes = {};
-  };
-  std::vector<Superseded> superseded() const;
-  // Names those whose nodes are known to work. They give way before the other entries.
+  // The sources of moves and the outdated replicas, which may have a better copy in their volume.
+  std::vector<TrashEntry> superseded() const;
+  // Names those whose volume is known to have its data. They give way before the other entries.
   Result<void> set_better_copies(const std::vector<std::string>& ids) const;
 
   // The bytes that make_room() could add to the free space of the file system of `path`.

@@ -290,8 +290,8 @@ TEST_CASE("a node sees and lets go of the local volumes whose directories it has
   PolicyCluster cluster;
   auto authorizer = make_authorizer(cluster.cacher);
   cluster.put(
-      "{apiVersion: v1, kind: PersistentVolume, metadata: {name: mine, labels: {mk.io/local-path-node: n1}}, "
-      "spec: {hostPath: {path: /x}}}");
+      "{apiVersion: v1, kind: PersistentVolume, metadata: {name: mine, labels: {mk.io/local-path-node: n1}, "
+      "annotations: {mk.io/former-node: n2}}, spec: {hostPath: {path: /x}}}");
   const auto listing = [](const char* selector) {
     auto asked = ask(node("n1"), "list", "persistentvolumes");
     asked.label_selector = selector;
@@ -307,6 +307,8 @@ TEST_CASE("a node sees and lets go of the local volumes whose directories it has
   CHECK_FALSE(
       authorizer->authorize(ask(node("n1"), "patch", "persistentvolumes/status", "", "mine")).allowed);
   CHECK_FALSE(authorizer->authorize(ask(node("n2"), "patch", "persistentvolumes", "", "mine")).allowed);
+  CHECK(authorizer->authorize(ask(node("n2"), "get", "persistentvolumes", "", "mine")).allowed);
+  CHECK_FALSE(authorizer->authorize(ask(node("n3"), "get", "persistentvolumes", "", "mine")).allowed);
 }
 
 TEST_CASE("a mirror pod proves no need") {

@@ -155,7 +155,8 @@ bool NodeAuthorizer::holds_directory(const Attributes& attributes, const std::st
   // A volume that has gone meanwhile: "not found" tells the node that its work is done.
   if (!volume) return attributes.verb == "patch";
   const auto hold = api::volume::hold_of(volume);
-  const bool copies = api::volume::data_node(volume) == node || hold.to == node || hold.from == node;
+  const bool copies = api::volume::data_node(volume) == node || hold.to == node || hold.from == node ||
+                      volume.annotation(api::volume::kFormerNode) == node;
   return std::ranges::any_of(labels, [&](auto label) { return volume.label(label) == node; }) ||
          (attributes.verb == "get" && copies);
 }

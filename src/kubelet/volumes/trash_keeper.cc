@@ -1,10 +1,11 @@
 #include "volumes/trash_keeper.h"
 
-#include <map>
-
 #include "context/events.h"
 #include "mk/api/node_ready.h"
 #include "mk/api/resource.h"
+#include "mk/api/volume_backup.h"
+#include "mk/api/volume_hold.h"
+#include "mk/api/volume_matching.h"
 #include "mk/base/retried_work.h"
 #include "mk/volumes/trash_collector.h"
 
@@ -32,26 +33,31 @@ std::function<void(std::string)> TrashKeeper::notifier() const {
   };
 }
 
-// A node that is down, or a new machine with its name, is no evidence of a better copy.
+// An empty object is no evidence, so a failure gives one too.
+rt::Task<api::Object> TrashKeeper::find(api::Gvr resource, std::string name) {
+  const auto found =
+      co_await rt::with_timeout(context_.clock, std::chrono::seconds(2),
+                                context_.client.get(std::move(resource), api::Key("", std::move(name))));
+  co_return found && found->ok() ? **found : api::Object();
+}
+
+rt::Task<bool> TrashKeeper::has_better_copy(volumes::TrashEntry entry) {
+  using namespace api::volume;
+  const api::Object volume = co_await find(kVolumes, entry.volume);
+  if (!volume || volume.deleting() || volume.uid() != api::Object(entry.volume_object).uid()) co_return false;
+  const std::string node(data_node(volume));
+  if (node.empty() || is_withheld(volume, node) || hold_of(volume).is_active()) co_return false;
+  const std::string_view data = volume.annotation(kLocalPathData);
+  if (data == kDataMissing || data == kDataStartEmpty) co_return false;
+  co_return api::is_ready_node(co_await find(api::resources::kNodes, node));
+}
+
 rt::Task<> TrashKeeper::confirm_better_copies() {
   const volumes::Trash trash = trash_of(context_.options);
   const auto superseded = co_await context_.pool.run([trash] { return trash.superseded(); });
-  std::map<std::string, std::string> ready_since;  // the creation time of each Ready node; "" for another
   std::vector<std::string> confirmed;
-  for (const volumes::Trash::Superseded& entry : superseded) {
-    bool is_confirmed = true;
-    for (const std::string& name : entry.nodes) {
-      if (ready_since.try_emplace(name).second) {
-        const auto node =
-            co_await rt::with_timeout(context_.clock, std::chrono::seconds(2),
-                                      context_.client.get(api::resources::kNodes, api::Key("", name)));
-        if (node && node->ok() && api::is_ready_node(**node))
-          ready_since[name] = corev1::Node(**node).metadata().creation_timestamp();
-      }
-      is_confirmed = is_confirmed && !ready_since[name].empty() && ready_since[name] <= entry.time;
-    }
-    if (is_confirmed) confirmed.push_back(entry.id);
-  }
+  for (const volumes::TrashEntry& entry : superseded)
+    if (co_await has_better_copy(entry)) confirmed.push_back(entry.id);
   // Without the list, the oldest entries give way.
   (void)co_await context_.pool.run([trash, confirmed] { return trash.set_better_copies(confirmed); });
 }

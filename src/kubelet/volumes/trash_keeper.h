@@ -3,6 +3,7 @@
 #include "context/context.h"
 #include "mk/base/mutex.h"
 #include "mk/rt/event.h"
+#include "mk/volumes/trash_entry.h"
 
 namespace mk::kubelet {
 
@@ -18,6 +19,8 @@ class TrashKeeper {
   rt::Task<> run();
 
  private:
+  rt::Task<api::Object> find(api::Gvr resource, std::string name);
+  rt::Task<bool> has_better_copy(volumes::TrashEntry entry);
   rt::Task<> confirm_better_copies();
 
   struct Link {

@@ -152,6 +152,11 @@ class Kubeconfigs(unittest.TestCase):
         self.assertIn("to namespace " + space, self.refusal("--namespace " + space))
         cluster.mk_kubectl(*reserve, json.dumps({"spec": {"claimRef": {"namespace": "default"}}}))
         self.issue("anna", "--namespace " + space)
+        cluster.stop()
+        cluster.flags += ["--backup-destination", "/srv/films/backups"]
+        cluster.start()
+        eventually(lambda: cluster.api.get("/mk/v1/backup"), 30, "the backup service")
+        self.assertIn("films gives the directory /srv/films", self.refusal("--namespace " + space))
 
     def test_the_default_level_of_the_cluster_counts_and_so_does_an_exemption(self) -> None:
         self.cluster.stop()

@@ -137,6 +137,16 @@ class StolenServer(BackupCase):
         shell(new, restore)
         self.assertEqual(thief.access(new.start()), {"admin", "token", "agent-token", *thief.tokens} - {"kubeconfig"})
 
+        # That site has no schedule, and may be a trial. It adds its revocations, but begins no new password.
+        before = record.read_text()
+        shell(new, "mk certificate rotate-ca; mk token delete " + thief.tokens["bootstrap token"].partition(".")[0])
+        eventually(lambda: record.read_text() != before, 30, "the revocation of the restored site")
+        new.host.end()
+        last, restore = self.restore(destination, thief.password)
+        last.agent = False
+        shell(last, restore)
+        self.assertEqual(thief.access(last.start()), {"admin", "token", "agent-token", "service account"})
+
     def test_the_new_password_opens_a_disk_that_was_away_and_the_disk_catches_up(self):
         destination = self.directory()
         cluster = self.machine({"backup-destination": destination, "backup-schedule-cron": ""}).with_clock()

@@ -112,8 +112,17 @@ class MoveKeepsData(BackupCase):
         self.assertEqual([(self.path(cluster, "app") / name).read_text() for name in ("tags", "mapped")], ["new", "new"])
         self.assertTrue((self.path(cluster, "app") / "film").read_bytes() == film + b"credits")
         self.assertTrue((self.path(cluster, "app") / "film").samefile(self.path(cluster, "app") / "a link"))
+        # The source in the trash gives way first, but only while the volume has its data. A start looks at that again.
         better = pathlib.Path(cluster.data, "agent/trash/better-copies")
-        eventually(lambda: better.read_text(), 30, "the node's confirmation that the source has a better copy")
+        cluster.stop()
+        cluster.start()
+        eventually(lambda: better.read_text(), 30, "the confirmation of the better copy")
+        self.other.host.end()
+        cluster.mk_kubectl("annotate", "--overwrite", "pv", self.volume(cluster, "app")["metadata"]["name"],
+                           "mk.io/local-path-data=missing")
+        cluster.stop()
+        cluster.start()
+        eventually(lambda: better.read_text() == "", 30, "the end of that confirmation")
 
     def test_what_a_cancelled_restore_has_left_is_not_taken_for_the_last_copy(self):
         cluster = self.cluster
