@@ -46,26 +46,6 @@ roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: reader}
 subjects: [{kind: Group, name: readers}]
 )";
 
-constexpr const char* kPod = R"(
-apiVersion: v1
-kind: Pod
-metadata: {name: p, namespace: ns, uid: pod-uid}
-spec:
-  nodeName: n1
-  serviceAccountName: sa
-  imagePullSecrets: [{name: pull}]
-  containers:
-    - name: c
-      envFrom: [{configMapRef: {name: env}}]
-      env: [{name: X, valueFrom: {secretKeyRef: {name: key, key: k}}}]
-  volumes:
-    - {name: a, secret: {secretName: vol}}
-    - {name: b, persistentVolumeClaim: {claimName: claim}}
-    - {name: c, ephemeral: {volumeClaimTemplate: {}}}
-    - name: d
-      projected: {sources: [{secret: {name: projected}}, {configMap: {name: kube-root-ca.crt}}, {serviceAccountToken: {audience: vault}}]}
-)";
-
 void put_policy(PolicyCluster& cluster) {
   for (const auto& object : bootstrap_policy()) cluster.put(object);
 }
@@ -183,7 +163,7 @@ rules: [{apiGroups: [stable.example.com], resources: [crontabs], verbs: [get]}]
 TEST_CASE("the Node authorizer lets a node reach what its pods need") {
   PolicyCluster cluster;
   auto authorizer = make_authorizer(cluster.cacher);
-  cluster.put(kPod);
+  cluster.put(kBoundPod);
   cluster.put(
       "{apiVersion: v1, kind: PersistentVolume, metadata: {name: pv}, spec: {claimRef: {namespace: ns, name: "
       "claim}, "
@@ -281,7 +261,7 @@ TEST_CASE("the Node authorizer lets a node reach what its pods need") {
   CHECK(authorizer->authorize(ask(node("n2"), "get", "secrets", "ns", "vol")).reason ==
         "no relationship found between node 'n2' and this object");
   CHECK_FALSE(authorizer->authorize(ask(user("system:node:n1"), "get", "secrets", "ns", "vol")).allowed);
-  cluster.remove(yaml(kPod));
+  cluster.remove(yaml(kBoundPod));
   CHECK_FALSE(authorizer->authorize(ask(node("n1"), "get", "secrets", "ns", "vol")).allowed);
   CHECK_FALSE(authorizer->authorize(ask(node("n1"), "get", "persistentvolumes", "", "pv")).allowed);
 }
@@ -457,7 +437,7 @@ TEST_CASE("nobody grants what they do not hold") {
 
 TEST_CASE("NodeRestriction") {
   PolicyCluster cluster;
-  cluster.put(kPod);
+  cluster.put(kBoundPod);
   auto authorizer = make_authorizer(cluster.cacher);
   auto plugin = make_node_restriction(cluster.cacher, *authorizer, cluster.clock);
   const auto write = [&](const char* node_name, const char* operation, const char* subresource,
@@ -499,9 +479,9 @@ TEST_CASE("NodeRestriction") {
       "n1", "UPDATE", "", "{apiVersion: v1, kind: Node, metadata: {name: n1}}",
       "{apiVersion: v1, kind: Node, metadata: {name: n1}, spec: {taints: [{key: a, effect: NoSchedule}]}}"));
   CHECK_FALSE(write("n1", "DELETE", "", "{apiVersion: v1, kind: Node, metadata: {name: n1}}"));
-  CHECK(write("n1", "DELETE", "", kPod));
-  CHECK_FALSE(write("n2", "DELETE", "", kPod));
-  CHECK_FALSE(write("n1", "CREATE", "", kPod));  // no mirror pod
+  CHECK(write("n1", "DELETE", "", kBoundPod));
+  CHECK_FALSE(write("n2", "DELETE", "", kBoundPod));
+  CHECK_FALSE(write("n1", "CREATE", "", kBoundPod));  // no mirror pod
   CHECK(write("n1", "CREATE", "",
               "{apiVersion: v1, kind: Pod, metadata: {name: m, namespace: ns, annotations: "
               "{kubernetes.io/config.mirror: x}}, spec: {nodeName: n1}}"));
@@ -509,8 +489,8 @@ TEST_CASE("NodeRestriction") {
                     "{apiVersion: v1, kind: Pod, metadata: {name: m, namespace: ns, annotations: "
                     "{kubernetes.io/config.mirror: x}}, spec: {nodeName: n1, volumes: [{name: v, secret: "
                     "{secretName: s}}]}}"));
-  CHECK(write("n1", "UPDATE", "status", kPod, kPod));
-  CHECK_FALSE(write("n2", "UPDATE", "status", kPod, kPod));
+  CHECK(write("n1", "UPDATE", "status", kBoundPod, kBoundPod));
+  CHECK_FALSE(write("n2", "UPDATE", "status", kBoundPod, kBoundPod));
   const char* token =
       "{apiVersion: authentication.k8s.io/v1, kind: TokenRequest, metadata: {name: sa, namespace: ns}, spec: "
       "{audiences: [vault], boundObjectRef: {apiVersion: v1, kind: Pod, name: p, uid: pod-uid}}}";

@@ -14,6 +14,27 @@
 
 namespace mk::apiserver::testing {
 
+// A pod of the node n1 that names an object in each way.
+inline constexpr const char* kBoundPod = R"(
+apiVersion: v1
+kind: Pod
+metadata: {name: p, namespace: ns, uid: pod-uid}
+spec:
+  nodeName: n1
+  serviceAccountName: sa
+  imagePullSecrets: [{name: pull}]
+  containers:
+    - name: c
+      envFrom: [{configMapRef: {name: env}}]
+      env: [{name: X, valueFrom: {secretKeyRef: {name: key, key: k}}}]
+  volumes:
+    - {name: a, secret: {secretName: vol}}
+    - {name: b, persistentVolumeClaim: {claimName: claim}}
+    - {name: c, ephemeral: {volumeClaimTemplate: {}}}
+    - name: d
+      projected: {sources: [{secret: {name: projected}}, {configMap: {name: kube-root-ca.crt}}, {serviceAccountToken: {audience: vault}}]}
+)";
+
 inline api::Json yaml(std::string_view text) {
   return api::parse_yaml(text).value();
 }
