@@ -48,7 +48,8 @@ Object with_hold(const Object& volume, const Hold& hold) {
   write(kRestore, hold.mode == HoldMode::kNone || hold.is_withdrawn ? "" : record::name_of(hold.mode));
   write(kMoveFrom, hold.from);
   write(kMoveTo, hold.to);
-  if (hold.mode == HoldMode::kMove) write(kFormerNode, hold.from);
+  // After a restore, the source of the last move may have newer data than the volume.
+  if (hold.mode != HoldMode::kNone) write(kFormerNode, hold.mode == HoldMode::kMove ? hold.from : "");
   write(kRestoreFrom, "");
   write(kRequestedIn, "");
   return out.finish();

@@ -55,6 +55,15 @@ std::string digest_path(const instance::Options& options, const std::string& add
   return options.paths().backup() + "/credentials-" + pki::sha256_hex(address + " " + disk).substr(0, 16);
 }
 
+std::string trial_mark(const instance::Options& options) {
+  return options.paths().backup() + "/trial";
+}
+
+// The keys and revocations of a trial must not replace those of its original. A schedule or a backup ends it.
+bool is_trial(const instance::Options& options) {
+  return options.backup_schedule_cron.empty() && file_exists(trial_mark(options));
+}
+
 struct PresentCredentials {
   std::string secrets;
   instance::Revocations revocations;
@@ -80,15 +89,6 @@ Result<CredentialsFile> read_credentials_file(const Catalog& catalog) {
   return api::record::parse<CredentialsFile>(text, {limits::kDestinationResponse, "backups"});
 }
 
-Result<void> seal_credentials_file(const Catalog& catalog, const SealedCredentials& content,
-                                   const std::string& digest) {
-  const Destination& destination = catalog.destination();
-  const CredentialsFile file{digest, instance::seal_secrets(api::to_json(api::record::encode(content)),
-                                                            destination.passwords().back())};
-  return catalog.store().write(credentials_path(destination.epoch()),
-                               api::to_json(api::record::encode(file)));
-}
-
 Result<void> write_credentials_file(const Catalog& catalog, const PresentCredentials& present,
                                     const std::string& site) {
   const Destination& destination = catalog.destination();
@@ -96,8 +96,12 @@ Result<void> write_credentials_file(const Catalog& catalog, const PresentCredent
   if (stored.ok() && stored->digest == present.digest) return ok();
   // The holder of a retired password must not find a token that was rotated just before it.
   if (destination.epoch() > 0) MK_TRY(catalog.store().remove(credentials_path(destination.epoch() - 1)));
-  return seal_credentials_file(catalog, {site, present.secrets, instance::to_json(present.revocations)},
-                               present.digest);
+  const SealedCredentials content{site, present.secrets, instance::to_json(present.revocations)};
+  const CredentialsFile file{
+      present.digest,
+      instance::seal_secrets(api::to_json(api::record::encode(content)), destination.passwords().back())};
+  return catalog.store().write(credentials_path(destination.epoch()),
+                               api::to_json(api::record::encode(file)));
 }
 
 Result<SealedCredentials> open_credentials_file(const Catalog& catalog) {
@@ -107,34 +111,10 @@ Result<SealedCredentials> open_credentials_file(const Catalog& catalog) {
   return api::record::parse<SealedCredentials>(*text, own_data(8));
 }
 
-// The file keeps its keys, tokens and nodes. Without a digest, the next backup replaces it.
-Result<void> add_deleted_credentials(const Catalog& catalog, const std::vector<std::string>& uids) {
-  auto content = open_credentials_file(catalog);
-  if (!content.ok()) return content.error().is(Reason::kNotFound) ? ok() : content.error();
-  instance::Revocations revocations = instance::parse_revocations(content->revocations);
-  std::vector<std::string>& deleted = revocations.deleted_bootstrap_tokens;
-  const std::size_t before = deleted.size();
-  for (const std::string& uid : uids)
-    if (std::ranges::count(deleted, uid) == 0) deleted.push_back(uid);
-  content->revocations = instance::to_json(revocations);
-  return deleted.size() == before ? ok() : seal_credentials_file(catalog, *content, "");
-}
-
-// A restored site without a schedule may be a trial. Its keys and its password must not replace those of the
-// original, unless its owner makes a backup.
-rt::Task<Result<void>> update_present_disk(const Run& run, std::string address, PresentCredentials present) {
-  const instance::Options& options = run.server.options;
+rt::Task<Result<void>> update_present_disk(const Run& run, std::string address, std::string digest) {
   MK_CO_ASSIGN(Ledger ledger, co_await open_ledger(run, address));
-  if (!ledger.manifests.empty()) {
-    const bool has_made_newest = ledger.manifests.back().cluster == run.server.files.cluster_id;
-    if (has_made_newest || !options.backup_schedule_cron.empty())
-      co_return co_await save_credentials(run, ledger);
-    MK_CO_TRY(co_await run.blocking(
-        [catalog = ledger.catalog, uids = present.revocations.deleted_bootstrap_tokens] {
-          return add_deleted_credentials(catalog, uids);
-        }));
-  }
-  co_return write_file(digest_path(options, address), present.digest, 0600);
+  if (ledger.manifests.empty()) co_return write_file(digest_path(run.server.options, address), digest, 0600);
+  co_return co_await save_credentials(run, ledger);
 }
 
 enum class Delivery { kComplete, kDiskAway };
@@ -149,7 +129,9 @@ rt::Task<Result<Delivery>> update_destination(const Run& run, std::string addres
   });
   const auto saved = read_file(digest_path(options, address));
   if (!saved.ok()) MK_CO_TRY(write_file(digest_path(options, address), present.digest, 0600));
-  if (saved.ok() && *saved != present.digest) MK_CO_TRY(co_await update_present_disk(run, address, present));
+  if (is_trial(options)) co_return Delivery::kComplete;
+  if (saved.ok() && *saved != present.digest)
+    MK_CO_TRY(co_await update_present_disk(run, address, present.digest));
   Delivery out = Delivery::kComplete;
   if (records.size() < 2) co_return out;
   // Several disks take turns at this address, and each gets the news when it returns.
@@ -166,7 +148,7 @@ rt::Task<Result<Delivery>> update_destination(const Run& run, std::string addres
       out = Delivery::kDiskAway;
       continue;
     }
-    MK_CO_TRY(co_await update_present_disk(run, address, present));
+    MK_CO_TRY(co_await update_present_disk(run, address, present.digest));
     MK_CO_TRY(write_file(digest_path(options, address, mounted), present.digest, 0600));
   }
   co_return out;
@@ -188,7 +170,13 @@ rt::Task<Result<void>> save_credentials(const Run& run, Ledger& ledger) {
     return catalog;
   };
   MK_CO_ASSIGN(ledger.catalog, co_await run.blocking(save));
+  MK_CO_TRY(remove_tree(trial_mark(run.server.options)));
   co_return instance::keep_file(digest_path(run.server.options, ledger.record.address), present.digest, 0600);
+}
+
+Result<void> note_trial(const instance::Options& options) {
+  return options.backup_schedule_cron.empty() ? write_file(trial_mark(options), "", 0600)
+                                              : remove_tree(trial_mark(options));
 }
 
 rt::Task<> keep_saving_credentials(const Server& server) {

@@ -14,6 +14,9 @@ namespace mk::backup {
 // Moves the destination to the present password, and updates its file of credentials.
 rt::Task<Result<void>> save_credentials(const Run& run, Ledger& ledger);
 
+// Records whether the restore of a site with these settings is a trial, which has no schedule. Blocking.
+Result<void> note_trial(const instance::Options& options);
+
 // Does that for each destination soon after a credential was revoked or rotated. It never returns.
 rt::Task<> keep_saving_credentials(const Server& server);
 

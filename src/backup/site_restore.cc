@@ -160,6 +160,7 @@ Result<void> restore_site_from(instance::Options& options, const Choice& choice,
     return Error(Reason::kInvalid, "the backup holds no snapshot of the cluster");
   MK_ASSIGN(const std::string token, read_file(directory + "/" + kTokenFile));
   MK_TRY(write_site_plan(options, manifest));
+  MK_TRY(note_trial(options));
   instance::Options reset = options;
   reset.token = trim(token);
   reset.cluster_reset = true;
@@ -172,9 +173,9 @@ Result<void> restore_site_from(instance::Options& options, const Choice& choice,
     fmt::print("The old server's settings are in {}, without its name and addresses.\n", settings);
   if (options.backup_schedule_cron.empty())
     fmt::print(
-        "warning: backup-schedule-cron is empty, so this server makes no scheduled backups, and records "
-        "rotated keys only with `mk backup now`. Unless this is a "
-        "trial, remove that setting from {} and its drop-ins\n",
+        "warning: backup-schedule-cron is empty, so this server makes no scheduled backups, and tells the "
+        "destination of no revocation before its first backup. Unless this is a trial, remove that setting "
+        "from {} and its drop-ins\n",
         options.config_file);
   const auto volumes = std::ranges::count_if(manifest.entries, [](const Entry& each) {
     return !each.volume.empty() && !each.snapshot.empty() && !each.is_external;

@@ -3,12 +3,9 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <array>
-#include <filesystem>
 
 #include "admin.h"
 #include "mk/api/pods.h"
-#include "mk/api/record.h"
 #include "mk/api/volume_matching.h"
 #include "mk/apiserver/pod_security.h"
 #include "mk/base/strings.h"
@@ -51,84 +48,21 @@ Result<std::vector<Escape>> escapes_by_content(const KubeconfigChoice& kubeconfi
   return out;
 }
 
-std::string as_directory(std::string_view path) {
-  return (std::filesystem::path(path) / "").lexically_normal().string();
-}
-
-// Any other directory may have keys, or files that root runs.
-bool is_data_directory(const std::string& directory) {
-  return std::ranges::any_of(
-      std::array{"/data/", "/media/", "/mnt/", "/srv/"},
-      [&directory](const char* each) { return directory.starts_with(each) && directory != each; });
-}
-
-// An item of GET /mk/v1/backup has the first field, and the record of a destination the second.
-struct NamedDestination {
-  std::string destination = {}, address = {};
-
-  static void fields(auto&& field) {
-    field("destination", &NamedDestination::destination);
-    field("address", &NamedDestination::address);
-  }
-};
-
-// The directories of mk itself: the backup destinations that this server or a record names, and the nodes'
-// storage, with the data directory around it.
-Result<std::vector<std::string>> directories_of_mk(const KubeconfigChoice& kubeconfig) {
-  MK_ASSIGN(const auto configured, list_objects(kubeconfig, "/mk/v1/backup"));
-  MK_ASSIGN(const auto records,
-            list_objects(kubeconfig,
-                         namespace_path("kube-system") + "/configmaps?labelSelector=mk.io/backup-record"));
-  MK_ASSIGN(const auto nodes, list_objects(kubeconfig, "/api/v1/nodes"));
-  std::vector<std::string> out;
-  const auto parse = [](std::string_view text) {
-    return api::record::parse<NamedDestination>(text, charged_data()).value_or(NamedDestination());
-  };
-  for (const api::Object& each : configured) out.push_back(parse(each.bytes().view()).destination);
-  for (const api::Object& each : records)
-    out.push_back(parse(api::corev1::ConfigMap(each).data()["record"]).address);
-  for (const api::Object& node : nodes) {
-    const std::filesystem::path storage(node.annotation(api::volume::kLocalPathFolder));
-    out.insert(out.end(), {storage, storage.parent_path() / "server", storage.parent_path() / "agent"});
-  }
-  for (std::string& each : out) each = as_directory(each.starts_with("file://") ? each.substr(7) : each);
-  std::erase_if(out, [](const std::string& each) { return !each.starts_with('/'); });
-  return out;
-}
-
-// Pod Security does not judge claims, and each namespace can claim a volume that is not reserved.
+// Pod Security does not judge claims, and each namespace can claim a volume that is not reserved. Only a node
+// could tell what a directory that mk has not made contains, or where its links lead.
 Result<std::vector<Escape>> escapes_by_volumes(const KubeconfigChoice& kubeconfig, const RoleGrant& grant) {
-  using namespace api::volume;
   MK_ASSIGN(const auto all, list_objects(kubeconfig, "/api/v1/persistentvolumes"));
-  const auto namespace_of = [](const api::Object& volume) {
-    return api::corev1::PersistentVolume(volume).spec().claim_ref().ns();
-  };
-  const auto is_reachable = [&](const api::Object& volume) {
-    return namespace_of(volume).empty() || std::ranges::count(grant.namespaces, namespace_of(volume)) > 0;
-  };
-  MK_ASSIGN(const auto own, directories_of_mk(kubeconfig));
-  std::vector<std::string> foreign = own;  // and those with the data of other namespaces
-  for (const api::Object& volume : all)
-    if (!is_reachable(volume)) foreign.push_back(as_directory(mk::volumes::directory_of(volume)));
   std::vector<Escape> out;
   for (const api::Object& volume : all) {
-    const std::string path = mk::volumes::directory_of(volume), directory = as_directory(path);
-    if (path.empty() || !is_reachable(volume)) continue;
-    const bool is_made_for_claim = !volume.annotation(kProvisionedBy).empty();
-    const bool encloses_others = !volume.annotation(mk::volumes::kHoldsServerFiles).empty() ||
-                                 std::ranges::any_of(foreign, [&directory](const std::string& each) {
-                                   return each.starts_with(directory);
-                                 });
-    const bool lies_in_mk = std::ranges::any_of(
-        own, [&directory](const std::string& each) { return directory.starts_with(each); });
-    const bool is_apart = is_made_for_claim || (is_data_directory(directory) && !lies_in_mk);
-    if (is_apart && !encloses_others) continue;
-    out.push_back(
-        {fmt::format(
-             "the PersistentVolume {} gives the directory {} of a node to {}", volume.name(), path,
-             namespace_of(volume).empty() ? "any claim" : fmt::format("namespace {}", namespace_of(volume))),
-         "Give the volume a directory of its own below /srv, /mnt, /media or /data, bind it in another "
-         "namespace, or choose --role view"});
+    const std::string path = mk::volumes::directory_of(volume);
+    const std::string ns(api::corev1::PersistentVolume(volume).spec().claim_ref().ns());
+    const bool is_reachable = ns.empty() || std::ranges::count(grant.namespaces, ns) > 0;
+    const bool has_only_own_files = !volume.annotation(api::volume::kProvisionedBy).empty() &&
+                                    volume.annotation(mk::volumes::kHoldsServerFiles).empty();
+    if (path.empty() || !is_reachable || has_only_own_files) continue;
+    out.push_back({fmt::format("the PersistentVolume {} gives the directory {} of a node to {}",
+                               volume.name(), path, ns.empty() ? "any claim" : "namespace " + ns),
+                   "Bind that volume in another namespace, delete it, or choose --role view"});
   }
   return out;
 }

@@ -11,6 +11,7 @@
 #include "mk/api/node_ready.h"
 #include "mk/api/resource.h"
 #include "mk/api/volume_backup.h"
+#include "mk/api/volume_hold.h"
 #include "mk/api/volume_matching.h"
 #include "mk/volumes/ephemeral.h"
 #include "mk/volumes/local_path.h"
@@ -68,6 +69,10 @@ rt::Task<Result<void>> LocalPathProvisioner::reconcile(api::Key key) {
   if (key.ns.empty()) {
     const auto volume = volumes_.get(key);
     if (!volume || !ours(volume)) co_return ok();
+    // The source of the last move has the only copy now, even if the volume starts again without its data.
+    const std::string_view data = volume.annotation(kLocalPathData);
+    if ((data == kDataMissing || data == kDataStartEmpty) && !volume.annotation(kFormerNode).empty())
+      co_return co_await unmark(volume, kFormerNode);
     co_return co_await reclaim(volume);
   }
   const auto claim = claims_.get(key);
@@ -82,8 +87,12 @@ rt::Task<Result<void>> LocalPathProvisioner::unmark_lasting(Object volume, Objec
   if (!volume || volume.annotation(volumes::kEphemeralMark) != claim.uid() ||
       volumes::is_ephemeral_claim(claim))
     co_return ok();
+  co_return co_await unmark(volume, volumes::kEphemeralMark);
+}
+
+rt::Task<Result<void>> LocalPathProvisioner::unmark(Object volume, std::string_view annotation) {
   api::Draft<corev1::PersistentVolume> change;
-  change.metadata().annotations()[volumes::kEphemeralMark].set_null();
+  change.metadata().annotations()[annotation].set_null();
   co_return client::ignore_not_found(co_await client().patch(
       kVolumes, volume.key(), "", client::PatchType::kMerge, change.patch(), client::WriteOptions()));
 }

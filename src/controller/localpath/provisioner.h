@@ -24,6 +24,7 @@ class LocalPathProvisioner : public Controller {
   rt::Task<Result<void>> choose_again(api::Object claim, std::string why);
   rt::Task<Result<void>> retain(api::Object volume, bool sets_aside);
   rt::Task<Result<void>> unmark_lasting(api::Object volume, api::Object claim);
+  rt::Task<Result<void>> unmark(api::Object volume, std::string_view annotation);
   rt::Task<Result<void>> reclaim(api::Object volume);
 
   client::Informer& claims_;

@@ -143,20 +143,14 @@ class Kubeconfigs(unittest.TestCase):
     def test_a_volume_with_the_files_of_the_host_counts_until_another_namespace_has_it(self) -> None:
         cluster, space = self.cluster, self.cluster.namespace()
         cluster.mk_kubectl("label", "namespace", space, BASELINE)
-        for name, path in (("films", "/srv/films"), ("host", "/etc")):
-            cluster.api.create("/api/v1/persistentvolumes", {"metadata": {"name": name}, "spec": {
-                "accessModes": ["ReadWriteOnce"], "capacity": {"storage": "1Gi"}, "hostPath": {"path": path}}})
-        self.assertIn("host gives the directory /etc of a node to any claim", self.refusal("--namespace " + space))
+        cluster.api.create("/api/v1/persistentvolumes", {"metadata": {"name": "host"}, "spec": {
+            "accessModes": ["ReadWriteOnce"], "capacity": {"storage": "1Gi"}, "hostPath": {"path": "/srv/films"}}})
+        self.assertIn("host gives the directory /srv/films of a node to any claim", self.refusal("--namespace " + space))
         reserve = ("patch", "pv", "host", "-p")
         cluster.mk_kubectl(*reserve, json.dumps({"spec": {"claimRef": {"namespace": space, "name": "files"}}}))
         self.assertIn("to namespace " + space, self.refusal("--namespace " + space))
         cluster.mk_kubectl(*reserve, json.dumps({"spec": {"claimRef": {"namespace": "default"}}}))
         self.issue("anna", "--namespace " + space)
-        cluster.stop()
-        cluster.flags += ["--backup-destination", "/srv/films/backups"]
-        cluster.start()
-        eventually(lambda: cluster.api.get("/mk/v1/backup"), 30, "the backup service")
-        self.assertIn("films gives the directory /srv/films", self.refusal("--namespace " + space))
 
     def test_the_default_level_of_the_cluster_counts_and_so_does_an_exemption(self) -> None:
         self.cluster.stop()

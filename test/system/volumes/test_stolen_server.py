@@ -137,15 +137,22 @@ class StolenServer(BackupCase):
         shell(new, restore)
         self.assertEqual(thief.access(new.start()), {"admin", "token", "agent-token", *thief.tokens} - {"kubeconfig"})
 
-        # That site has no schedule, and may be a trial. It adds its revocations, but begins no new password.
+        # The restored site records a rotation before its first backup, although its settings have no schedule.
         before = record.read_text()
-        shell(new, "mk certificate rotate-ca; mk token delete " + thief.tokens["bootstrap token"].partition(".")[0])
-        eventually(lambda: record.read_text() != before, 30, "the revocation of the restored site")
+        shell(new, "mk token rotate")
+        eventually(lambda: record.read_text() != before, 30, "the rotation of the restored site")
         new.host.end()
-        last, restore = self.restore(destination, thief.password)
-        last.agent = False
-        shell(last, restore)
-        self.assertEqual(thief.access(last.start()), {"admin", "token", "agent-token", "service account"})
+        trial, restore = self.restore(destination, thief.password, "--backup-schedule-cron ''")
+        trial.agent = False
+        shell(trial, restore)
+        self.assertEqual(thief.access(trial.start()), {"admin", "bootstrap token", "service account"})
+
+        # A trial leaves the destination as it is, until its owner makes a backup.
+        eventually(lambda: list(pathlib.Path(trial.data, "server/backup").glob("credentials-*")), 30, "the first look")
+        shell(trial, "mk certificate rotate-ca; mk backup password")
+        self.assertFalse(pathlib.Path(destination, "site.1000").exists())
+        self.back_up(trial)
+        self.assertTrue(pathlib.Path(destination, "site.1000/credentials").exists())
 
     def test_the_new_password_opens_a_disk_that_was_away_and_the_disk_catches_up(self):
         destination = self.directory()

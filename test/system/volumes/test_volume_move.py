@@ -120,6 +120,7 @@ class MoveKeepsData(BackupCase):
         self.other.host.end()
         cluster.mk_kubectl("annotate", "--overwrite", "pv", self.volume(cluster, "app")["metadata"]["name"],
                            "mk.io/local-path-data=missing")
+        eventually(lambda: "mk.io/former-node" not in self.volume(cluster, "app")["metadata"]["annotations"], 30, "no mark")
         cluster.stop()
         cluster.start()
         eventually(lambda: better.read_text() == "", 30, "the end of that confirmation")
