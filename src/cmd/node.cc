@@ -131,7 +131,7 @@ Result<void> MachineRemoval::keep_images() const {
   // A machine in the wrong hands must not be able to delay its removal.
   if (flags_.is_lost && (!machine_.member->reachable || flags_.accepts_data_loss)) return ok();
   MK_ASSIGN(const ServerList servers, list_servers(kubeconfig_));
-  const auto kept = hand_over_images(kubeconfig_, servers, machine_.id());
+  auto kept = hand_over_images(kubeconfig_, servers, machine_.id());
   if (kept.ok() || !flags_.accepts_data_loss) return kept;
   fmt::print(stderr, "warning: {}\n", terminal_text(kept.error().message()));
   return ok();

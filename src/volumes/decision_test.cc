@@ -111,7 +111,7 @@ TEST_CASE("a hold is read as it was written, and one of a later version holds th
   CHECK(hold_of(held) == hold);
   CHECK(held.annotation("mk.io/move-to") == "b");
   const api::Object ended = with_hold(held, ended_hold(hold));
-  CHECK(api::object(ended.json(), "metadata.annotations").empty());
+  CHECK(api::to_json(api::object(ended.json(), "metadata.annotations")) == R"({"mk.io/former-node":"a"})");
   CHECK(hold_of(annotated("mk.io/restore: replace")) == Hold{.mode = HoldMode::kReplace});
   CHECK_FALSE(may_mount(hold_of(annotated(R"(mk.io/operation: '{"version":2}')")), true));
 }
