@@ -159,7 +159,8 @@ class UpgradePlans(Releases):
         # The plan's key takes precedence over the one that the install script has kept.
         host.run("sh", "-c", 'printf %s "$0" > /etc/mk/release.pub', other)
         cluster.api.patch("merge", PLANS + "/all", {"spec": {**spec, "publicKey": public}})
-        eventually(lambda: said()["reason"] == "WentBack" and "redirects" not in said()["message"], 60, "the end of the plan")
+        eventually(lambda: (now := said())["reason"] == "WentBack" and "redirects" not in now["message"], 60,
+                   "the end of the plan")
         self.assertRegex(said()["message"], f"^{host.name} went back to .*: .*previous release was restored; change the plan")
         cluster.wait_ready(host.name)
         self.assertEqual(runs(), self.version)
