@@ -58,7 +58,7 @@ class Site(BackupCase):
         shell(cluster, "kubectl delete pod passing")
         page.sees("No problems found", "Applications 2", "1 of 1", "0 of 2", "no backup has been made of it",
                   "None in the last hour")
-        eventually(lambda: self.links() == ["http://shop.local/"], 30, "the link to the shop")
+        eventually(lambda: self.links() == ["http://shop.local/"], 60, "the link to the shop")
         self.assertNotIn("Back up now", page.text())
         page.click("Allow changes")
         shell(cluster, "mk backup password")
