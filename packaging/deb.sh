@@ -41,6 +41,7 @@ $(prepare_host)
 [ -n "\$2" ] || ! command -v systemctl > /dev/null || systemctl -q enable mk
 [ -d /run/systemd/system ] || exit 0
 systemctl daemon-reload
+$(stop_before_closing_ports)
 if [ ! -x /usr/sbin/policy-rc.d ] || /usr/sbin/policy-rc.d mk restart; then systemctl restart --no-block mk; fi
 END
 

@@ -14,7 +14,8 @@
 #   INSTALL_MK_KEY            file with the public key that their checksums must be signed with; it is kept for later runs
 #   INSTALL_MK_SKIP           what is not to be done: "packages" (crun and iptables for machines without them, lego, and restic
 #                             for a backup destination), "start", "signature" (the check with the kept key), "exemptions"
-#                             (of mk's interfaces in firewalld and in network managers; later runs keep this choice)
+#                             (of mk's interfaces in firewalld and in network managers; later runs keep this choice),
+#                             "port-check" (an upgrade stops if the firewall would then cut off traffic)
 #   INSTALL_MK_RESTIC         "true" installs the distribution's restic on a node without a backup destination
 #   INSTALL_MK_LEGO           "true" installs the distribution's lego, for certificates by DNS-01
 #   INSTALL_MK_DRBD           "true" installs the distribution's drbd-utils, for mirrored volumes
@@ -51,6 +52,8 @@ LOG=/var/log/mk.log  # with OpenRC
 LOGROTATE=/etc/logrotate.d/mk
 SECRETS="token agent-token s3-access-key s3-secret-key s3-session-token alert-receiver alert-heartbeat-url"
 changed=
+had_only_bridge=
+[ -e /sys/class/net/vethmk-node ] || had_only_bridge=yes
 
 say() { printf 'mk: %s\n' "$*"; }
 fail() { printf 'mk: %s\n' "$*" >&2; exit 1; }
@@ -163,6 +166,11 @@ install_programs() {
   fi
   if [ -z "$ROOT" ] && [ -e "$BIN.new" ] && ! said=$("$BIN.new" version 2>&1); then
     fail "mk-linux-$(architecture) does not run here, so nothing was changed: $said"
+  fi
+  if [ -z "$ROOT" ] && [ -e "$BIN.new" ] && [ -e "$WORDS" ] && ! skips port-check &&
+    ! { said=$("$BIN.new" check --upgrade 2>&1) || [ $? -ne 3 ]; }; then
+    printf '%s\n' "$said" >&2
+    fail "nothing was changed, because the upgrade would cut off traffic; run the commands above, or accept that with INSTALL_MK_SKIP=port-check"
   fi
   for file in $files; do
     [ -e "$ROOT$file.new" ] || continue
@@ -555,7 +563,14 @@ firewalld_rules() { firewall-cmd "$@" --list-all-zones | sed '/interfaces:/d; s/
 # tunnel again on a server that relays between nodes behind NAT.
 exempt_in_firewalld() {
   [ -d "$root/etc/firewalld/zones" ] || return 0
-  if [ "$action" = add ] && grep -qsE 'interface name="mk(0|vx.1|wg0)"' "$root"/etc/firewalld/zones/*.xml; then return 0; fi
+  # The zone of the bridge of earlier releases also gets the links of new pods, without a reload.
+  for zone in "$root"/etc/firewalld/zones/*.xml; do
+    if [ "$action" = remove ] || ! grep -qs 'interface name="mk0"' "$zone" || grep -qs 'name="vethmk+"' "${zone%/*}"/*.xml; then continue; fi
+    sed -i 's|<interface name="mk0"|<interface name="vethmk+"/>&|' "$zone"
+    say "added the links of pods to the zone of mk0 in firewalld (${zone#"$root"})"
+    ! is_running firewalld || firewall-cmd -q --zone="$(basename "$zone" .xml)" --add-interface=vethmk+ || true
+  done
+  if [ "$action" = add ] && grep -qsE 'interface name="(vethmk\+|mkvx.1|mkwg0)"' "$root"/etc/firewalld/zones/*.xml; then return 0; fi
   put /etc/firewalld/policies/mk-tunnel-to-pods.xml << XML
 <policy target="ACCEPT"><ingress-zone name="mk-tunnel"/><egress-zone name="mk"/></policy>
 XML
@@ -563,7 +578,7 @@ XML
 <zone><interface name="mkvx.1"/><interface name="mkwg0"/><service name="http"/><service name="https"/><forward/></zone>
 XML
   put /etc/firewalld/zones/mk.xml << XML
-<zone target="ACCEPT"><interface name="mk0"/></zone>
+<zone target="ACCEPT"><interface name="vethmk+"/></zone>
 XML
 }
 
@@ -792,8 +807,12 @@ go_back_or_stay() {
     for file in $files; do rm -f "$file.before"; done
     return
   fi
-  for file in $files; do [ ! -e "$file.before" ] || mv -f "$file.before" "$file"; done
   stop_dns_and_gateway
+  # A release that connects pods to a bridge cannot take over routed links and their rules, so the pods start anew.
+  if [ -n "$had_only_bridge" ] && [ -e /sys/class/net/vethmk-node ]; then
+    (set -a; [ ! -e $VARIABLES ] || . $VARIABLES; eval "set -- $(cat "$WORDS")"; shift; exec "$BIN" cleanup "$@") || true
+  fi
+  for file in $files; do [ ! -e "$file.before" ] || mv -f "$file.before" "$file"; done
   restart_service
   fail "the node did not become Ready with the new release, so the previous release was restored"
 }

@@ -53,6 +53,16 @@ mkdir -p /etc/mk
 END
 }
 
+# A package cannot be refused any more, so the previous release keeps running instead.
+stop_before_closing_ports() {
+  cat << 'END'
+said=$(mk check --upgrade 2>&1) || [ $? -ne 3 ] || ! systemctl -q is-active mk || {
+  printf '%s\n' "$said" "mk was not restarted; run the commands above before its next start, and then: systemctl restart mk" >&2
+  exit 0
+}
+END
+}
+
 # Pods go on while a package is replaced, and end when it is removed.
 stop_service_and_pods() {
   cat << 'END'

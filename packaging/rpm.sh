@@ -50,6 +50,7 @@ $(prepare_host | sed 's/%/%%/g')
 [ "\$1" -gt 1 ] || ! command -v systemctl > /dev/null || systemctl -q enable mk
 [ -d /run/systemd/system ] || exit 0
 systemctl daemon-reload
+$(stop_before_closing_ports | sed 's/%/%%/g')
 systemctl restart --no-block mk
 
 %preun

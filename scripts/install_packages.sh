@@ -36,7 +36,7 @@ packages_of() {
                      e2fsprogs iproute2 openssl procps restic slirp4netns uidmap util-linux xz-utils ;;
     test) echo "$(packages_of main-paths)" python3-kubernetes prometheus ansible chromium containernetworking-plugins etcd-server \
                nfs-common nfs-ganesha-vfs pebble etcd-client rpm podman skopeo passt openssh-server openssh-client postgresql \
-               prometheus-alertmanager python3-aiosmtpd avahi-daemon libnss-mdns dnsmasq-base lego bind9 wget \
+               prometheus-alertmanager python3-aiosmtpd avahi-daemon libnss-mdns dnsmasq-base lego bind9 wget ufw \
                "$(unless_present containerd containerd)" "$(unless_present npm nodejs npm)" ;;
     profile) echo wrk nginx-light ;;
     sanitizers) echo libclang-rt-19-dev llvm-19 ;;

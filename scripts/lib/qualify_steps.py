@@ -83,6 +83,7 @@ def tests(folder: Path, previous: str, minutes: int) -> list[Step]:
         Step("history", minutes + 4, f"{DEV}; {other} test/system/generate.py history --minutes {minutes} 1000",
              ("previous",)),
         Step("life", minutes + 6, f"{DEV}; test/system/generate.py life --minutes {minutes} 1000"),
+        Step("exposure", minutes + 2, f"{DEV}; test/system/generate.py exposure --minutes {minutes} 1000"),
         Step("routing", minutes + 1, f"{DEV}; test/system/generate.py routing --minutes {minutes}"),
         Step("slow-start-asan", 5, f"{asan}; {SYSTEM} --long --mk build/asan/mk test_slow_start"),
         Step("threads", 16, "scripts/test_threads.sh"),

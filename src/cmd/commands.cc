@@ -207,8 +207,8 @@ const std::vector<Command> kCommands{
       {"--ports", "lists this node's open ports, each with the object, setting or program that has opened it",
        kTextOrJson, kThisNode}},
      {"kubeconfig", "context", "data-dir", "config"},
-     "The setting publish-addresses limits the addresses. The list of ports does not consider the host's "
-     "firewall."},
+     "The setting publish-addresses limits the addresses. The list also shows the ports that the host's "
+     "firewall blocks, or allows only for some clients."},
     {"config",
      "show this machine's settings, and where each comes from",
      show_config,
@@ -224,6 +224,8 @@ const std::vector<Command> kCommands{
      {{"",
        "validates the settings, tests firewall rules and a container, checks networks, ports, memory, disk, "
        "clock and host name, and suggests commands that fix problems",
+       kTextOrJson},
+      {"--upgrade", "only names what would be cut off if this executable replaced the running release",
        kTextOrJson}},
      {"https-listen-port", "kubelet-port", "disable-agent", "witness", "join", "node-name", "cluster-cidr",
       "service-cidr", "flannel-backend", "root-cgroup", "prefer-bundled-bin", "selinux", "rootless",

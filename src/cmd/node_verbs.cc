@@ -115,10 +115,12 @@ int agent(std::vector<std::string> arguments) {
 int check(std::vector<std::string> arguments) {
   const auto is_json = take_json_flag(arguments);
   if (!is_json.ok()) return refuse_usage("check", is_json.error().message());
+  const bool is_upgrade = std::erase(arguments, "--upgrade") > 0;
   NodeFlags flags(true);
   const auto role = read_as_service(flags, arguments);
   if (!role.ok()) return refuse_start("check", role.error().message());
   if (const auto code = prepare_command("check", flags, false)) return *code;
+  if (is_upgrade) return preflight::check_upgrade(flags.options(), *is_json);
   if (needs_namespaces(flags.options())) {
     if (!flags.options().join.empty()) return refuse_start("check", kRootlessJoin);
     arguments.insert(arguments.begin(), "check");

@@ -10,8 +10,8 @@
 #include "mk/cmd/verbs.h"
 #include "mk/doctor/examine.h"
 #include "mk/instance/health_notes.h"
+#include "mk/preflight/open_ports.h"
 #include "mk/rt/loop.h"
-#include "status_ports.h"
 #include "status_screen.h"
 #include "usage.h"
 
@@ -92,12 +92,13 @@ int show_ports(const NodeFlags& flags, bool is_json) {
                                                  : "only root can list the ports of a node"));
   const auto listeners = netlink::listeners();
   if (!listeners.ok()) return fail("status", listeners.error());
-  const api::JsonArray ports =
-      open_ports(*note, netlink::network_devices(), *listeners, netlink::socket_holders());
+  auto ports =
+      preflight::open_ports(*note, netlink::network_devices(), *listeners, netlink::socket_holders());
+  preflight::ask_firewall(ports);
   if (is_json)
-    print_json(api::JsonObject{{"ports", ports}});
+    print_json(api::JsonObject{{"ports", preflight::ports_json(ports)}});
   else
-    print_ports(ports);
+    std::fputs(preflight::ports_text(ports).c_str(), stdout);
   return 0;
 }
 

@@ -313,6 +313,25 @@ void examine_frontends(const Cluster& cluster, const Events& warnings, const Obj
                            {std::move(what), inspect("mk kubectl get services -A")}));
 }
 
+// Owners publish CoreDNS by its labels, or by the type of its Service.
+bool examine_published_dns(const Cluster& cluster, const Object& service, Report& report) {
+  const auto spec = corev1::Service(service).spec();
+  const bool is_published =
+      spec.type() == corev1::ServiceType::kLoadBalancer || spec.type() == corev1::ServiceType::kNodePort;
+  const bool asks_for_dns =
+      service.name() == "kube-dns" ? is_published : spec.selector()["k8s-app"] == "kube-dns";
+  if (service.ns() != "kube-system" || !asks_for_dns || !cluster.has("pods") ||
+      (!spec.selector().empty() && !selected_pods(cluster, service).empty()))
+    return false;
+  report.add(finding_about(
+      cluster, service, "NoEndpoints",
+      {"no endpoints: mk has no DNS pods, because the cluster's DNS is built into every node and answers "
+       "only "
+       "at the cluster IP of kube-dns",
+       inspect("mk config", "add the clients to routed-networks, and give them a route to that address")}));
+  return true;
+}
+
 }  // namespace
 
 std::vector<const Object*> selected_pods(const Cluster& cluster, const Object& service) {
@@ -333,6 +352,7 @@ void examine_services(const Cluster& cluster, const Events& warnings, Report& re
     examine_local_names(cluster, warnings, service, report);
     const auto spec = corev1::Service(service).spec();
     if (spec.type() == corev1::ServiceType::kExternalName) continue;
+    if (examine_published_dns(cluster, service, report)) continue;
     if (spec.selector().empty()) {
       examine_without_selector(cluster, service, report);
     } else if (const auto backend = backends.find(service.key().str()); backend != backends.end()) {

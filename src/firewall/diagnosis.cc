@@ -11,6 +11,7 @@ namespace {
 
 using Kind = Traffic::Kind;
 
+// A packet of a confirmed flow belongs to a connection that the firewall has admitted.
 std::string nftables_command(const ForeignChain& chain, const Traffic& traffic) {
   const std::string insert =
       fmt::format("insert rule {} {} {}", chain.table.family, chain.table.name, chain.name);
@@ -18,50 +19,59 @@ std::string nftables_command(const ForeignChain& chain, const Traffic& traffic) 
   switch (traffic.kind) {
     case Kind::kForwardedFromPods:
       return fmt::format(
-          "nft '{0} iifname {1} accept; {0} iifname {{ {2}, {3} }} oifname {1} accept; "
-          "{0} ct status dnat accept; {0} oifname {1} ct state established,related accept'",
-          insert, kBridge, kVxlan, kWireGuardDevice);
+          "nft '{0} iifname \"{1}*\" accept; {0} iifname {{ {2}, {3} }} accept; "
+          "{0} ct status confirmed accept'",
+          insert, kLinkPrefix, kVxlan, kWireGuardDevice);
     case Kind::kFromPodsToNode:
-      return fmt::format("nft '{} iifname {} accept'", insert, kBridge);
+      return fmt::format("nft '{0} iifname \"{1}*\" accept; {0} ct status dnat ct status confirmed accept'",
+                         insert, kLinkPrefix);
     case Kind::kTunnel:
       return fmt::format("nft '{} {} saddr {} udp dport {} accept'", insert, ip, traffic.source,
-                         traffic.udp_port);
+                         traffic.port);
     case Kind::kRoutedFromNode:
-      return fmt::format("nft '{} {} saddr {} oifname {} accept'", insert, ip, traffic.source, kBridge);
+      return fmt::format("nft '{} {} saddr {} oifname \"{}*\" accept'", insert, ip, traffic.source,
+                         kLinkPrefix);
+    case Kind::kToPort:
+      return fmt::format("nft '{} {} dport {} accept'", insert, traffic.protocol, traffic.port);
   }
   return "";
 }
 
 std::string firewalld_command(const Traffic& traffic) {
   std::string change =
-      fmt::format("--zone=trusted --change-interface={} --change-interface={} --change-interface={}", kBridge,
-                  kVxlan, kWireGuardDevice);
+      fmt::format("--zone=trusted --change-interface={}+ --change-interface={} --change-interface={}",
+                  kLinkPrefix, kVxlan, kWireGuardDevice);
   if (traffic.kind == Kind::kTunnel)
     change =
         fmt::format("--add-rich-rule='rule family={} source address={} port port={} protocol=udp accept'",
-                    traffic.family == IpFamily::kV4 ? "ipv4" : "ipv6", traffic.source, traffic.udp_port);
+                    traffic.family == IpFamily::kV4 ? "ipv4" : "ipv6", traffic.source, traffic.port);
   if (traffic.kind == Kind::kRoutedFromNode) change = "--zone=trusted --add-source=" + traffic.source;
+  if (traffic.kind == Kind::kToPort) change = fmt::format("--add-port={}/{}", traffic.port, traffic.protocol);
   return fmt::format("firewall-cmd --permanent {} && firewall-cmd --reload", change);
 }
 
 std::string iptables_command(const ForeignChain& chain, const Traffic& traffic) {
   const bool is_legacy = chain.tool == ForeignChain::Tool::kLegacyIptables;
+  const bool is_ufw = chain.tool == ForeignChain::Tool::kUfw;
   const std::string insert =
       fmt::format("{} -I {}", iptables_program(traffic.family, is_legacy ? "legacy" : ""), chain.name);
   switch (traffic.kind) {
     case Kind::kForwardedFromPods:
       return fmt::format(
-          "{0} -i {1} -j ACCEPT && {0} -i {2} -o {1} -j ACCEPT && {0} -i {3} -o {1} -j ACCEPT && "
-          "{0} -m conntrack --ctstate RELATED,ESTABLISHED,DNAT -j ACCEPT",
-          insert, kBridge, kVxlan, kWireGuardDevice);
+          "{0} -i {1}+ -j ACCEPT && {0} -i {2} -j ACCEPT && {0} -i {3} -j ACCEPT && "
+          "{0} -m conntrack --ctstatus CONFIRMED -j ACCEPT",
+          insert, kLinkPrefix, kVxlan, kWireGuardDevice);
     case Kind::kFromPodsToNode:
-      return fmt::format("{} -i {} -j ACCEPT", insert, kBridge);
+      return fmt::format("{} -i {}+ -j ACCEPT", insert, kLinkPrefix);
     case Kind::kTunnel:
-      if (chain.tool == ForeignChain::Tool::kUfw)
-        return fmt::format("ufw allow from {} to any port {} proto udp", traffic.source, traffic.udp_port);
-      return fmt::format("{} -s {} -p udp --dport {} -j ACCEPT", insert, traffic.source, traffic.udp_port);
+      if (is_ufw)
+        return fmt::format("ufw allow from {} to any port {} proto udp", traffic.source, traffic.port);
+      return fmt::format("{} -s {} -p udp --dport {} -j ACCEPT", insert, traffic.source, traffic.port);
     case Kind::kRoutedFromNode:
-      return fmt::format("{} -s {} -o {} -j ACCEPT", insert, traffic.source, kBridge);
+      return fmt::format("{} -s {} -o {}+ -j ACCEPT", insert, traffic.source, kLinkPrefix);
+    case Kind::kToPort:
+      if (is_ufw) return fmt::format("ufw allow {}/{}", traffic.port, traffic.protocol);
+      return fmt::format("{} -p {} --dport {} -j ACCEPT", insert, traffic.protocol, traffic.port);
   }
   return "";
 }
@@ -73,9 +83,11 @@ std::string describe(const Traffic& traffic) {
     case Kind::kFromPodsToNode:
       return "the packets that pods send to this node";
     case Kind::kTunnel:
-      return fmt::format("UDP port {}", traffic.udp_port);
+      return fmt::format("UDP port {}", traffic.port);
     case Kind::kRoutedFromNode:
       return "the packets from " + traffic.source;
+    case Kind::kToPort:
+      return fmt::format("port {}/{}", traffic.port, traffic.protocol);
   }
   return "";
 }
@@ -106,15 +118,14 @@ Diagnosis diagnosis_of(const ForeignChain& chain, const Traffic& traffic) {
 }  // namespace
 
 std::optional<Diagnosis> diagnose(const HostFirewall& firewall, const Traffic& traffic) {
-  const bool is_input = traffic.kind == Kind::kFromPodsToNode || traffic.kind == Kind::kTunnel;
-  const bool mk_accepts_it = traffic.kind != Kind::kTunnel;
-  const bool is_from_bridge =
-      traffic.kind == Kind::kForwardedFromPods || traffic.kind == Kind::kFromPodsToNode;
+  const bool mk_accepts_it = traffic.kind != Kind::kTunnel && traffic.kind != Kind::kToPort;
+  const bool is_input = traffic.kind == Kind::kFromPodsToNode || !mk_accepts_it;
+  const bool is_from_pods = traffic.kind == Kind::kForwardedFromPods || traffic.kind == Kind::kFromPodsToNode;
   // 0 excludes the chain.
   const auto likelihood = [&](const ForeignChain& chain) {
     if (chain.hook != (is_input ? netlink::FilterHook::kInput : netlink::FilterHook::kForward)) return 0;
     if (mk_accepts_it && !chain.precedes_mk) return 0;
-    if (is_from_bridge && chain.names_pod_bridge) return 1;
+    if (is_from_pods && chain.names_pod_links) return 1;
     return chain.denies_by_default ? 3 : 2;
   };
   const auto best = std::ranges::max_element(firewall.chains, {}, likelihood);

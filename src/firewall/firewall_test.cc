@@ -4,6 +4,7 @@
 #include <catch2/catch.hpp>
 
 #include "mk/base/unique_fd.h"
+#include "mk/firewall/edge.h"
 #include "mk/firewall/host_firewall.h"
 #include "mk/firewall/iptables.h"
 #include "mk/firewall/order.h"
@@ -14,8 +15,8 @@ using namespace mk::firewall;
 
 namespace {
 
-constexpr const char* kPodChains =
-    "*nat\n:MK-POSTROUTING - [0:0]\nCOMMIT\n*filter\n:MK-INPUT - [0:0]\n:MK-FORWARD - [0:0]\nCOMMIT\n";
+const std::string kPodChains =
+    edge_rules({IpRange::parse("10.42.0.0/16").value(), IpRange::parse("10.43.0.0/16").value()}, {});
 constexpr const char* kServiceChains =
     "*nat\n:MK-SERVICES - [0:0]\n:MK-POSTROUTING-PROXY - [0:0]\nCOMMIT\n*filter\n:MK-SERVICES - [0:0]\n"
     ":MK-EXTERNAL - [0:0]\n:MK-LOOPBACK-PROXY - [0:0]\n:MK-FORWARD-PROXY - [0:0]\nCOMMIT\n";
@@ -76,8 +77,10 @@ TEST_CASE("a jump that the first release appended moves to the front") {
       "*filter\n-A INPUT -j REJECT\n-A INPUT -j MK-INPUT\n"
       "-A FORWARD -m comment --comment \"mk pods\" -j MK-FORWARD\n-A MK-INPUT -i mk0 -j ACCEPT\nCOMMIT\n"
       "*nat\n-A POSTROUTING -j MK-POSTROUTING\nCOMMIT\n";
-  CHECK(missing_jumps(saved, Owner::kPods) ==
-        "*filter\n-D INPUT -j MK-INPUT\n-I INPUT 1 -m comment --comment \"mk pods\" -j MK-INPUT\nCOMMIT\n");
+  CHECK_THAT(missing_jumps(saved, Owner::kPods),
+             Catch::StartsWith(
+                 "*filter\n-D INPUT -j MK-INPUT\n-I INPUT 1 -m comment --comment \"mk pods\" -j MK-INPUT\n"
+                 "-I FORWARD 2 -j MK-ADMITTED\nCOMMIT\n"));
   CHECK_THAT(own_rules(saved, Owner::kPods),
              Catch::Contains("MK-INPUT -i mk0") && !Catch::Contains("REJECT"));
 }
@@ -91,13 +94,28 @@ TEST_CASE("jumps have one order, whichever owner writes first", "[root]") {
     REQUIRE(
         put_rules(IpFamily::kV4, pods ? kPodChains : kServiceChains, pods ? Owner::kPods : Owner::kServices)
             .ok());
-  const std::string whole = "MK-EXTERNAL;MK-SERVICES;MK-FORWARD-PROXY;MK-FORWARD;REJECT;";
+  const std::string whole = "MK-EXTERNAL;MK-SERVICES;MK-FORWARD-PROXY;MK-FORWARD;MK-ADMITTED;REJECT;";
   CHECK(forward_targets() == whole);
   shell("iptables -D FORWARD 2");
   REQUIRE(put_rules(IpFamily::kV4, "", Owner::kServices).ok());
   CHECK(forward_targets() == whole);
   REQUIRE(remove_rules(IpFamily::kV4, Owner::kPods).ok());
   CHECK(forward_targets() == "MK-EXTERNAL;MK-SERVICES;MK-FORWARD-PROXY;REJECT;");
+}
+
+TEST_CASE("admitted connections are accepted after a firewall's rules, and before its default", "[root]") {
+  const OwnNetwork network;
+  if (!network) return;
+  const auto after = [](const char* change) {
+    shell(change);
+    REQUIRE(put_rules(IpFamily::kV4, kPodChains, Owner::kPods).ok());
+    CHECK(missing_jumps(save_rules(IpFamily::kV4).value(), Owner::kPods).empty());
+    return forward_targets();
+  };
+  CHECK(after("true") == "MK-FORWARD;MK-ADMITTED;");
+  CHECK(after("iptables -A FORWARD -i wg0 -j ACCEPT") == "MK-FORWARD;MK-ADMITTED;ACCEPT;");
+  CHECK(after("iptables -A FORWARD -s 192.0.2.7 -j DROP") == "MK-FORWARD;ACCEPT;DROP;MK-ADMITTED;");
+  CHECK(after("iptables -I FORWARD 3 -j REJECT") == "MK-FORWARD;ACCEPT;MK-ADMITTED;REJECT;DROP;");
 }
 
 TEST_CASE("jumps are added once to a table that iptables-save cannot print", "[root]") {
@@ -126,7 +144,7 @@ TEST_CASE("the chain that denies the traffic of pods is named, with a command th
   CHECK_THAT(cause_of(kForwardedFromPods),
              Catch::StartsWith("the firewall chain FORWARD of iptables probably"));
   const auto run_commands = [] {
-    for (const auto kind : {kForwardedFromPods, kFromPodsToNode, kTunnel, kRoutedFromNode})
+    for (const auto kind : {kForwardedFromPods, kFromPodsToNode, kTunnel, kRoutedFromNode, kToPort})
       shell(diagnose(host_firewall(), {kind, IpFamily::kV4, "192.0.2.7", 8472}).value().command);
   };
   run_commands();

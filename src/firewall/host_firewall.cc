@@ -44,9 +44,11 @@ void add_nftables_table(const netlink::RulesetTable& table, const std::vector<ne
       rules, [](const auto& rule) { return rule.chain.starts_with("MK-") || rule.jump.starts_with("MK-"); });
   for (const auto& rule : rules)
     out.fingerprint = hash64(fmt::format("{} {} {}", rule.chain, rule.handle, rule.denies), out.fingerprint);
-  const std::string bridge = std::string(kBridge) + '\0';
-  const bool names_bridge = std::ranges::any_of(
-      rules, [&bridge](const auto& rule) { return rule.expressions.find(bridge) != std::string::npos; });
+  const auto names = [&rules](const std::string& interface) {
+    return std::ranges::any_of(
+        rules, [&](const auto& rule) { return rule.expressions.find(interface) != std::string::npos; });
+  };
+  const bool names_links = names(kLinkPrefix), names_bridge = names(std::string(kBridge) + '\0');
   for (const auto& chain : chains) {
     const auto in_chain = [&chain](const netlink::RulesetRule& rule) { return rule.chain == chain.name; };
     const auto last = std::find_if(rules.rbegin(), rules.rend(), in_chain);
@@ -60,7 +62,8 @@ void add_nftables_table(const netlink::RulesetTable& table, const std::vector<ne
         (std::ranges::none_of(rules, may_deny) || std::ranges::none_of(rules, &netlink::RulesetRule::denies)))
       continue;
     out.chains.push_back({table.name == "firewalld" ? Tool::kFirewalld : Tool::kNftables, table, chain.name,
-                          chain.hook.value_or(FilterHook::kForward), by_default, true, names_bridge});
+                          chain.hook.value_or(FilterHook::kForward), by_default, true, names_links,
+                          names_bridge});
   }
 }
 
@@ -91,7 +94,7 @@ void add_iptables_chain(IpFamily family, std::string_view saved, FilterHook hook
     } else if (rule.target != "ACCEPT" && rule.target != "LOG") {
       may_deny = true;
       chain.precedes_mk |= !is_after_mk;
-      chain.denies_by_default |= rule.text == "-j DROP" || rule.text.starts_with("-j REJECT");
+      chain.denies_by_default |= rule.denies_all();
       if (rule.target.starts_with("ufw")) chain.tool = Tool::kUfw;
     }
   });
@@ -105,6 +108,12 @@ bool has_legacy_filter_table(IpFamily family) {
 }
 
 }  // namespace
+
+bool HostFirewall::denies_connections() const {
+  return std::ranges::any_of(chains, [](const ForeignChain& chain) {
+    return chain.hook == FilterHook::kInput && chain.denies_by_default;
+  });
+}
 
 HostFirewall read_host_firewall(IpFamily family, std::string_view saved) {
   HostFirewall out;

@@ -38,7 +38,23 @@ std::string outline_of_table(IpFamily family, const std::string& name) {
   return out + "COMMIT\n";
 }
 
+bool takes_rule(IpFamily family, const char* table, const char* rule) {
+  const std::string chain = fmt::format("*{}\n:MK-CHECK - [0:0]\n", table);
+  const bool is_taken = restore_rules(family, fmt::format("{}-A MK-CHECK {}\nCOMMIT\n", chain, rule)).ok();
+  if (is_taken) (void)restore_rules(family, chain + "-X MK-CHECK\nCOMMIT\n");  // `mk cleanup` removes it too
+  return is_taken;
+}
+
 }  // namespace
+
+bool has_rpfilter(IpFamily family) {
+  return takes_rule(family, "mangle", "-m rpfilter -j RETURN");
+}
+
+bool has_gate(IpFamily family) {
+  return takes_rule(family, "security",
+                    family == IpFamily::kV4 ? "-j TEE --gateway 169.254.42.2" : "-j TEE --gateway fe80::2");
+}
 
 Result<std::string> run_iptables(std::vector<std::string> argv, const std::string& input) {
   const std::string program = argv.front();
@@ -89,7 +105,7 @@ Result<std::string> save_rules(IpFamily family, std::string_view table) {
   std::vector<std::string> argv{iptables_program(family, "save")};
   if (!table.empty()) argv.insert(argv.end(), {"-t", std::string(table)});
   MK_ASSIGN(std::string saved, run_iptables(std::move(argv)));
-  for (const char* name : {"filter", "nat"})
+  for (const char* name : {"filter", "nat", "mangle", "security"})
     if (saved.find(fmt::format("# Table `{}' is incompatible", name)) != std::string::npos)
       saved += outline_of_table(family, name);
   return saved;

@@ -16,13 +16,17 @@ namespace {
 constexpr int kAttempts = 3;
 
 // kFront precedes the rules of other programs, so that a firewall's final DROP does not come first.
-enum class Place : std::uint8_t { kFront, kBack };
+// kBeforeDefault follows their rules, and precedes only what applies to all remaining packets.
+enum class Place : std::uint8_t { kFront, kBack, kBeforeDefault };
+
+constexpr const char* kNew = "-m conntrack --ctstate NEW ";
+constexpr const char* kTunnelPort = "-p udp -m udp --dport 8472 ";
 
 struct Jump {
   std::string_view table, from, to;
   Owner owner;
   Place place;
-  bool only_new_connections = false;
+  const char* match = "";
 
   bool is_in_chain_of(const SavedRule& rule) const { return rule.table == table && rule.chain == from; }
   bool is(const SavedRule& rule) const { return is_in_chain_of(rule) && rule.target == to; }
@@ -30,13 +34,17 @@ struct Jump {
   std::string text() const {
     const char* comment = owner == Owner::kServices ? "-m comment --comment \"mk services\" "
                                                     : "-m comment --comment \"mk pods\" ";
-    return fmt::format("{}{}-j {}", only_new_connections ? "-m conntrack --ctstate NEW " : "",
-                       place == Place::kFront ? comment : "", to);
+    return fmt::format("{}{}-j {}", match, place == Place::kFront ? comment : "", to);
   }
 };
 
 // All jumps, in their order. Services reject what has no endpoints before the pod network accepts it.
 constexpr Jump kJumps[] = {
+    {"mangle", "PREROUTING", "MK-EDGE", Owner::kPods, Place::kFront},
+    {"mangle", "INPUT", "MK-TUNNEL", Owner::kPods, Place::kFront, kTunnelPort},
+    {"mangle", "FORWARD", "MK-TUNNEL-FORWARD", Owner::kPods, Place::kFront, kTunnelPort},
+    {"mangle", "FORWARD", "MK-ROUTER", Owner::kPods, Place::kFront},
+    {"nat", "PREROUTING", "MK-ORIGIN", Owner::kPods, Place::kFront},
     {"nat", "PREROUTING", "MK-SERVICES", Owner::kServices, Place::kFront},
     {"nat", "PREROUTING", "MK-HOSTPORTS", Owner::kHostPorts, Place::kBack},
     {"nat", "OUTPUT", "MK-SERVICES", Owner::kServices, Place::kFront},
@@ -45,14 +53,17 @@ constexpr Jump kJumps[] = {
     {"nat", "POSTROUTING", "MK-POSTROUTING", Owner::kPods, Place::kBack},
     {"nat", "POSTROUTING", "MK-HOSTPORTS-MASQ", Owner::kHostPorts, Place::kBack},
     {"filter", "INPUT", "MK-LOOPBACK-PROXY", Owner::kServices, Place::kFront},
-    {"filter", "INPUT", "MK-EXTERNAL", Owner::kServices, Place::kFront, true},
+    {"filter", "INPUT", "MK-EXTERNAL", Owner::kServices, Place::kFront, kNew},
     {"filter", "INPUT", "MK-INPUT", Owner::kPods, Place::kFront},
-    {"filter", "FORWARD", "MK-EXTERNAL", Owner::kServices, Place::kFront, true},
-    {"filter", "FORWARD", "MK-SERVICES", Owner::kServices, Place::kFront, true},
+    {"filter", "FORWARD", "MK-EXTERNAL", Owner::kServices, Place::kFront, kNew},
+    {"filter", "FORWARD", "MK-SERVICES", Owner::kServices, Place::kFront, kNew},
     {"filter", "FORWARD", "MK-FORWARD-PROXY", Owner::kServices, Place::kFront},
     {"filter", "FORWARD", "MK-FORWARD", Owner::kPods, Place::kFront},
-    {"filter", "OUTPUT", "MK-EXTERNAL", Owner::kServices, Place::kFront, true},
-    {"filter", "OUTPUT", "MK-SERVICES", Owner::kServices, Place::kFront, true},
+    {"filter", "FORWARD", "MK-ADMITTED", Owner::kPods, Place::kBeforeDefault},
+    {"filter", "OUTPUT", "MK-EXTERNAL", Owner::kServices, Place::kFront, kNew},
+    {"filter", "OUTPUT", "MK-SERVICES", Owner::kServices, Place::kFront, kNew},
+    {"filter", "OUTPUT", "MK-GATE", Owner::kGate, Place::kFront},
+    {"security", "INPUT", "MK-GATE", Owner::kGate, Place::kBack, kNew},
 };
 
 using LinesByTable = std::map<std::string_view, std::string>;
@@ -63,8 +74,30 @@ std::string restore_input(const LinesByTable& tables) {
   return out;
 }
 
+// ufw logs all that reaches the first of its last chains as blocked.
+bool is_default_rule(const SavedRule& rule) {
+  return rule.denies_all() || rule.target.ends_with("-after-logging-forward");
+}
+
+// The jump moves only past rules that deny, because other programs also keep rules at the end.
+std::string put_before_default(const Jump& jump, std::vector<SavedRule>& chain) {
+  const auto is_jump = [&jump](const SavedRule& rule) { return jump.is(rule); };
+  const auto may_deny = [](const SavedRule& rule) {
+    return rule.target == "DROP" || rule.target == "REJECT" || rule.target.starts_with("ufw");
+  };
+  const auto present = std::ranges::find_if(chain, is_jump);
+  const auto end = std::ranges::find_if(chain, is_default_rule);
+  if (present < end && std::none_of(present, end, may_deny)) return "";
+  std::string out;
+  for (auto count = std::erase_if(chain, is_jump); count > 0; --count)
+    out += fmt::format("-D {} {}\n", jump.from, jump.text());
+  const auto place = std::ranges::find_if(chain, is_default_rule);
+  return out + fmt::format("-I {} {} {}\n", jump.from, place - chain.begin() + 1, jump.text());
+}
+
 // `chain` has the rules of the jump's chain, and is changed as the returned lines change the kernel's.
 std::string add_jump(const Jump& jump, std::vector<SavedRule>& chain) {
+  if (jump.place == Place::kBeforeDefault) return put_before_default(jump, chain);
   std::string out;
   // Release 68344e7 appended these jumps, without a comment.
   const auto is_misplaced = [&jump](const SavedRule& rule) {
@@ -135,8 +168,10 @@ Result<void> put_rules(IpFamily family, const std::string& chains, Owner owner) 
 Result<void> remove_rules(IpFamily family, Owner owner) {
   MK_ASSIGN(const std::string saved, save_rules(family));
   std::set<std::pair<std::string_view, std::string_view>> targets;
+  // A table that the saved rules lack may be one that the kernel lacks.
   for (const Jump& jump : kJumps)
-    if (jump.owner == owner) targets.emplace(jump.table, jump.to);
+    if (jump.owner == owner && saved.find(fmt::format("*{}\n", jump.table)) != std::string::npos)
+      targets.emplace(jump.table, jump.to);
   LinesByTable out;
   // A declaration empties a chain, or creates it so that its removal succeeds.
   for (const auto& [table, chain] : targets) out[table] += fmt::format(":{} - [0:0]\n", chain);

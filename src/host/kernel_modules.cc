@@ -10,23 +10,10 @@ namespace {
 constexpr Log kLog("kubelet");
 
 // The parts of iptables are asked for by iptables itself too, but not where the kernel may start no modprobe.
-constexpr const char* kModules[] = {"overlay",
-                                    "bridge",
-                                    "br_netfilter",
-                                    "veth",
-                                    "vxlan",
-                                    "nf_conntrack",
-                                    "nf_conntrack_netlink",
-                                    "xt_comment",
-                                    "xt_conntrack",
-                                    "xt_addrtype",
-                                    "xt_mark",
-                                    "xt_nat",
-                                    "xt_MASQUERADE",
-                                    "xt_tcpudp",
-                                    "xt_recent",
-                                    "xt_statistic",
-                                    "ipt_REJECT"};
+constexpr const char* kModules[] = {
+    "overlay",       "veth",         "vxlan",       "nf_conntrack", "nf_conntrack_netlink",
+    "xt_comment",    "xt_conntrack", "xt_addrtype", "xt_mark",      "xt_nat",
+    "xt_MASQUERADE", "xt_tcpudp",    "xt_recent",   "xt_statistic", "ipt_REJECT"};
 
 void load(const std::vector<std::string>& names) {
   std::vector<std::string> argv = {"modprobe", "-q", "-a"};  // busybox knows no long ones

@@ -31,6 +31,11 @@ Result<void> check_published(Options& options) {
   return check_published_addresses(options.publish_addresses);
 }
 
+Result<void> check_routed(Options& options) {
+  auto networks = routed_networks(options.routed_networks);
+  return networks.ok() ? ok() : std::move(networks).error();
+}
+
 Result<void> check_gateway(Options& options) {
   const std::string& mode = options.gateway;
   if (mode == "auto" || mode == "full" || mode == "relay" || mode == "off") return ok();

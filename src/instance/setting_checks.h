@@ -9,6 +9,7 @@ Result<void> check_shutdown(Options& options);
 Result<void> check_heartbeat(Options& options);
 Result<void> check_mdns(Options& options);
 Result<void> check_published(Options& options);
+Result<void> check_routed(Options& options);
 Result<void> check_gateway(Options& options);
 Result<void> check_trash_retention(Options& options);
 Result<void> check_devices(Options& options);

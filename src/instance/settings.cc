@@ -165,6 +165,11 @@ std::vector<Setting> port_settings() {
               "the only addresses, CIDRs or interfaces at which this node publishes the gateway, Services, "
               "host ports and local names (default: all)")
           .checked(check_published),
+      Setting(
+          "routed-networks", &Options::routed_networks,
+          "the CIDRs of other machines, such as a VPN's, that may reach all pods, Services and the cluster's "
+          "DNS by a route through this node (default: none)")
+          .checked(check_routed),
   };
 }
 

@@ -43,6 +43,7 @@ std::vector<Device> network_devices() {
   if (::getifaddrs(&all) != 0) return out;
   for (const ifaddrs* item = all; item != nullptr; item = item->ifa_next) {
     const std::string name(item->ifa_name, std::strcspn(item->ifa_name, ":"));  // "eth0:1": a label of eth0's
+    if (name.starts_with(kPodLinkPrefix) && name.find('-') == std::string::npos) continue;
     if (item->ifa_addr != nullptr && item->ifa_addr->sa_family == AF_PACKET) {
       const auto* link = reinterpret_cast<const sockaddr_ll*>(item->ifa_addr);
       const std::size_t size = std::min<std::size_t>(link->sll_halen, sizeof link->sll_addr);

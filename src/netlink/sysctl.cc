@@ -48,6 +48,15 @@ Result<void> change_host_sysctl(const std::string& name, const std::string& valu
   return ok();
 }
 
+const char* forwarding_sysctl(IpFamily family) {
+  return family == IpFamily::kV4 ? "net/ipv4/ip_forward" : "net/ipv6/conf/all/forwarding";
+}
+
+bool others_forward(IpFamily family) {
+  const std::string value = read_sysctl(forwarding_sysctl(family)).value_or("0");
+  return value != "0" && value != kOwnForwarding;
+}
+
 void record_sysctl_changes_in(const std::string& path) {
   const std::lock_guard lock(sysctl_record().mutex);
   sysctl_record().path = path;

@@ -20,8 +20,10 @@
 #include "mk/firewall/backends.h"
 #include "mk/firewall/interfaces.h"
 #include "mk/instance/disabled.h"
+#include "mk/instance/health_notes.h"
 #include "mk/instance/host.h"
 #include "mk/instance/network_settings.h"
+#include "mk/instance/published_addresses.h"
 #include "mk/kubelet/resolv_conf.h"
 #include "mk/netlink/devices.h"
 #include "mk/podnetwork/pod_network.h"
@@ -52,6 +54,10 @@ std::string local_address(const WorkerOptions& worker, IpFamily family) {
 constexpr auto kTryAgain = std::chrono::seconds(10);
 
 constexpr Metric kNodeName{"kubelet_node_name", "gauge", "The node's name. The count is always 1."};
+
+std::vector<IpRange> routed_networks(const WorkerOptions& worker) {
+  return instance::routed_networks(worker.options.routed_networks).value();
+}
 
 // --resolv-conf, or the kubelet's flag of that name: the cluster's DNS and pods ask the same servers.
 std::string resolv_conf(const instance::Options& options) {
@@ -108,7 +114,8 @@ dns::DnsOptions dns_options(const WorkerOptions& worker, bool has_plugins) {
       dns.listen_addresses.push_back(std::move(local));
   // Some plugins lead pods to Services themselves, and to DNS at its endpoints: the nodes.
   if (has_plugins) {
-    dns.clients = worker.cluster.cluster_cidr;
+    dns.clients = routed_networks(worker);
+    for (const IpRange& range : worker.cluster.cluster_cidr) dns.clients.push_back(range);
     for (const auto& address : worker.node_ips)
       if (address != kLocalAddress && !instance::interface_of(address).empty())
         dns.listen_addresses.push_back(address);
@@ -258,6 +265,7 @@ kubelet::KubeletOptions kubelet_options(const WorkerOptions& worker) {
   if (options.flannel_backend != "vxlan") out.pod_network = options.flannel_backend;
   out.uses_external_ips = ClusterNetwork::of(options).uses_external_ips;
   out.has_foreign_proxy = has_foreign_proxy(worker);
+  out.routed_networks = routed_networks(worker);
   out.share_images = options.embedded_registry;
   out.server_urls = worker.server_urls;
   out.always_pulls_images = worker.always_pulls_images;
@@ -368,7 +376,10 @@ rt::Task<> Worker::look_after() {
       co_await start_again();
     else if (changed.name_servers)
       dns_->read_resolv_conf();
-    if (works_) ports_.check(std::bind_front(&proxy::Proxy::warn, proxy_.get()));
+    if (!works_) continue;
+    ports_.check(std::bind_front(&proxy::Proxy::warn, proxy_.get()));
+    std::string note = instance::read_own_health_note(instance::HealthNote::kPorts);
+    co_await blocked_ports_.check(pool_, std::move(note), runtime_.network->disturbances());
   }
 }
 
@@ -439,6 +450,7 @@ proxy::ProxyOptions Worker::proxy_options(const ProxyAddresses& doors) {
   out.virtual_ip = IpAddress::parse(options_.options.virtual_ip);
   out.announces = !options_.options.is_copy;
   out.gateway_on_bridge = has_bridge(options_) && gateway_mode(options_) != "off";
+  out.routed_networks = routed_networks(options_);
   out.published = ports_.published();
   out.node_port_addresses = doors.node_port_addresses(options_.node_ips).intersection(out.published);
   out.see_frontends = std::bind_front(&PortTable::see_service, &ports_);

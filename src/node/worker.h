@@ -4,6 +4,7 @@
 #include <memory>
 #include <string>
 
+#include "blocked_ports.h"
 #include "host_watcher.h"
 #include "mk/client/client.h"
 #include "mk/dns/dns.h"
@@ -97,6 +98,7 @@ class Worker {
   WorkerOptions options_;
   HostWatcher host_;
   PortTable ports_;
+  BlockedPorts blocked_ports_;
   std::optional<std::string> other_addresses_;  // as the Node has them; absent until it is known
   runtime::NodeRuntime runtime_;
   std::unique_ptr<kubelet::Kubelet> kubelet_;

@@ -72,7 +72,7 @@ std::vector<NodeResult> nodes_where(std::vector<NodeResult> nodes, Predicate hol
   return nodes;
 }
 
-void add_node_failures(const CheckResults& results, const BridgeNetwork::Plan& plan, FailureReport& report) {
+void add_node_failures(const CheckResults& results, const RoutedNetwork::Plan& plan, FailureReport& report) {
   auto lost = nodes_where(results.nodes, [](const NodeResult& node) { return !node.is_reached; });
   const auto relayed = nodes_where(lost, std::mem_fn(&NodeResult::is_relayed));
   std::erase_if(lost, std::mem_fn(&NodeResult::is_relayed));
@@ -81,7 +81,7 @@ void add_node_failures(const CheckResults& results, const BridgeNetwork::Plan& p
     const std::string symptom = "pods cannot reach " + names_of(lost);
     std::string elsewhere =
         inbound.kind == TrafficKind::kTunnel
-            ? fmt::format("that node's firewall or the network may block UDP port {}", inbound.udp_port)
+            ? fmt::format("that node's firewall or the network may block UDP port {}", inbound.port)
             : "that node's firewall or the network may drop packets with pod addresses";
     if (lost.front().lacks_handshake && results.relay.empty() && !plan.relays)
       elsewhere += ", or both nodes may be behind NAT, which needs --flannel-external-ip on the servers";
@@ -105,7 +105,7 @@ void add_node_failures(const CheckResults& results, const BridgeNetwork::Plan& p
   if (!narrow.empty())
     report.add(
         "LargePacketsLost",
-        fmt::format("packets of {} bytes do not pass between pods and {}", plan.mtu, names_of(narrow)),
+        fmt::format("packets of {} bytes do not pass between pods and {}", plan.tunnel_mtu, names_of(narrow)),
         fmt::format("the path has a smaller MTU than {}; lower the MTU of that interface on the nodes, and "
                     "restart mk and the pods",
                     plan.device));
@@ -133,7 +133,7 @@ std::optional<firewall::Diagnosis> diagnose_on_this_host(const firewall::Traffic
   return firewall::diagnose(firewall::read_host_firewall(traffic.family, saved), traffic);
 }
 
-NetworkVerdict verdict_of(const CheckResults& results, const BridgeNetwork::Plan& plan,
+NetworkVerdict verdict_of(const CheckResults& results, const RoutedNetwork::Plan& plan,
                           const Diagnoser& diagnose) {
   FailureReport report(diagnose);
   const AddressResult* pod = first_unreached(results.pods);

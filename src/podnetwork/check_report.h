@@ -5,9 +5,9 @@
 #include <string>
 #include <vector>
 
-#include "bridge_network.h"
 #include "mk/firewall/host_firewall.h"
 #include "mk/podnetwork/network_check.h"
+#include "routed_network.h"
 
 // Turns the answers to the probes of a network check into the node's condition.
 namespace mk::podnetwork {
@@ -36,7 +36,7 @@ using Diagnoser = std::function<std::optional<firewall::Diagnosis>(const firewal
 // Reads the host's firewall. Blocking.
 std::optional<firewall::Diagnosis> diagnose_on_this_host(const firewall::Traffic& traffic);
 
-NetworkVerdict verdict_of(const CheckResults& results, const BridgeNetwork::Plan& plan,
+NetworkVerdict verdict_of(const CheckResults& results, const RoutedNetwork::Plan& plan,
                           const Diagnoser& diagnose);
 // Reads only `dns` and `api`, which the node itself has probed.
 NetworkVerdict foreign_proxy_verdict(const CheckResults& results);

@@ -22,8 +22,8 @@ CheckResults all_reached() {
 
 // On a host whose firewall has a chain on every hook.
 NetworkVerdict judge(const CheckResults& results, bool has_vxlan = true) {
-  BridgeNetwork::Plan plan;
-  plan.mtu = 1450;
+  RoutedNetwork::Plan plan;
+  plan.tunnel_mtu = 1450;
   plan.device = "eth0";
   plan.has_vxlan = has_vxlan;
   return verdict_of(results, plan, [](const firewall::Traffic& traffic) {

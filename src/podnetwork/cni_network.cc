@@ -8,12 +8,16 @@
 #include "cni_attachment.h"
 #include "devices.h"
 #include "mk/base/files.h"
+#include "mk/base/ip_set.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
 #include "mk/host/folder_watch.h"
 #include "mk/host/fs.h"
+#include "mk/host/kernel_modules.h"
+#include "mk/netlink/firewall.h"
 #include "mk/rt/loop.h"
 #include "names/podnetwork.h"
+#include "node_rules.h"
 #include "self_check.h"
 
 namespace mk::podnetwork {
@@ -26,13 +30,26 @@ constexpr int kTriesMax = 60;
 constexpr auto kStatusEvery = std::chrono::minutes(1);  // while all is well
 constexpr auto kSettled = std::chrono::seconds(5);      // installers replace files in less
 
-// What Kubernetes expects of a node, and plugins of Kubernetes.
-void forward(bool ipv6) {
-  set_sysctl("net/ipv4/ip_forward", "1", false);
+// Plugins that use a bridge expect this of a node.
+void filter_bridges(bool ipv6) {
   set_sysctl("net/bridge/bridge-nf-call-iptables", "1", false);
-  if (!ipv6) return;
-  forward_ipv6(false);
-  set_sysctl("net/bridge/bridge-nf-call-ip6tables", "1", false);
+  if (ipv6) set_sysctl("net/bridge/bridge-nf-call-ip6tables", "1", false);
+}
+
+// mk does not know the devices of plugins, so their pods are known by their addresses.
+std::vector<firewall::Edge> plugin_edges(const PodNetworkConfig& config) {
+  std::vector<firewall::Edge> out;
+  for (const IpRange& cluster : config.cluster) {
+    const IpFamily family = cluster.family();
+    const IpRange* services = of_family(config.services, family);
+    if (services == nullptr || !netlink::kernel_has(family)) continue;
+    firewall::Edge& edge = out.emplace_back(firewall::Edge{
+        cluster, *services, std::nullopt, IpSet(config.routed_networks).ranges(family), {cluster}});
+    for (const PeerNode& peer : config.peers)
+      for (const IpAddress& address : tunnel_addresses(peer, family))
+        edge.routing_nodes.push_back(IpSet::only(address));
+  }
+  return out;
 }
 
 }  // namespace
@@ -60,7 +77,7 @@ struct CniNetwork::Shared {
   }
 
   const Folders folders;
-  HostPortRules ports;
+  NodeRules rules;
   std::mutex mutex;
   std::condition_variable free;
   std::set<std::string> busy;  // containers: nothing is done with one by two threads
@@ -149,27 +166,38 @@ void CniNetwork::take(Result<cni::Json> found) {
 }
 
 rt::Task<Result<void>> CniNetwork::configure(PodNetworkConfig config) {
-  node_ = config.nodes;
-  cluster_ = config.cluster;
-  has_foreign_proxy_ = config.has_foreign_proxy;
-  ipv6_first_ = !config.pods.empty() && config.pods.front().family() == IpFamily::kV6;
-  auto work = [ipv6 = of_family(cluster_, IpFamily::kV6) != nullptr] { forward(ipv6); };
+  config_ = std::move(config);
+  ipv6_first_ = !config_.pods.empty() && config_.pods.front().family() == IpFamily::kV6;
+  auto work = [ipv6 = of_family(config_.cluster, IpFamily::kV6) != nullptr] {
+    load_kernel_module("br_netfilter");
+    filter_bridges(ipv6);
+  };
   co_await plugins_.run(std::move(work));
-  co_return ok();
+  co_return co_await set_peers(config_.peers);
 }
 
-rt::Task<Result<void>> CniNetwork::mend() {
-  auto work = [shared = shared_, ipv6 = of_family(cluster_, IpFamily::kV6) != nullptr]() -> Result<void> {
-    forward(ipv6);
-    MK_ASSIGN(const bool mended, shared->ports.mend());
-    if (mended) kLog.warn("rules for host ports were removed by another program; written again");
-    return ok();
+rt::Task<Result<void>> CniNetwork::set_peers(std::vector<PeerNode> peers) {
+  config_.peers = std::move(peers);
+  auto work = [shared = shared_, edges = plugin_edges(config_), node = config_.nodes] {
+    return shared->rules.configure(edges, node);
   };
   co_return co_await plugins_.run(std::move(work));
 }
 
+rt::Task<Result<void>> CniNetwork::mend(MendDepth depth) {
+  auto work = [shared = shared_, depth, ipv6 = of_family(config_.cluster, IpFamily::kV6) != nullptr] {
+    if (depth == MendDepth::kWhole) filter_bridges(ipv6);
+    return shared->rules.mend(depth);
+  };
+  co_return co_await plugins_.run(std::move(work));
+}
+
+std::uint64_t CniNetwork::disturbances() const {
+  return shared_->rules.disturbances();
+}
+
 rt::Task<NetworkVerdict> CniNetwork::check(NetworkCheckTargets targets) {
-  if (!has_foreign_proxy_) co_return NetworkVerdict();
+  if (!config_.has_foreign_proxy) co_return NetworkVerdict();
   auto work = [targets = std::move(targets)] { return check_foreign_proxy(targets); };
   auto verdict = co_await plugins_.run(std::move(work));
   if (verdict.ok()) co_return std::move(*verdict);
@@ -250,13 +278,13 @@ rt::Task<Result<std::vector<std::string>>> CniNetwork::attach(std::string sandbo
   for (const auto& text : *addresses) {
     const auto address = IpAddress::parse(text);
     const auto contains = [&address](const IpRange& range) { return range.contains(*address); };
-    if (cluster_.empty() || std::any_of(cluster_.begin(), cluster_.end(), contains) ||
+    if (config_.cluster.empty() || std::ranges::any_of(config_.cluster, contains) ||
         std::exchange(warned_, true))
       continue;
     kLog.warn(
         "the CNI plugins give pods addresses outside of --cluster-cidr: names do not resolve there; give "
         "plugins and servers the same range",
-        "address", text, "cluster-cidr", ranges_text(cluster_));
+        "address", text, "cluster-cidr", ranges_text(config_.cluster));
   }
   const auto is_first = [six = ipv6_first_](const std::string& address) {
     return (address.find(':') != std::string::npos) == six;
@@ -277,7 +305,7 @@ rt::Task<Result<void>> CniNetwork::detach(std::string sandbox_id) {
 }
 
 rt::Task<Result<void>> CniNetwork::set_host_ports(std::vector<HostPort> ports) {
-  auto work = [shared = shared_, ports = std::move(ports), node = node_, turn = ++ports_turn_]() mutable {
+  auto work = [shared = shared_, ports = std::move(ports), turn = ++ports_turn_]() mutable {
     std::set<std::string> served;  // by a plugin
     for (const auto& container : names_in(shared->folders.records)) {
       const auto attachment = cni::load(shared->folders.records, container);
@@ -285,7 +313,7 @@ rt::Task<Result<void>> CniNetwork::set_host_ports(std::vector<HostPort> ports) {
       for (auto& address : cni::read_addresses(attachment->result).value_or({})) served.insert(address);
     }
     std::erase_if(ports, [&served](const HostPort& port) { return served.count(port.pod_ip) != 0; });
-    return shared->ports.put(std::move(ports), node, turn);
+    return shared->rules.put_host_ports(std::move(ports), turn);
   };
   co_return co_await plugins_.run(std::move(work));
 }

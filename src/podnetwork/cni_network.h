@@ -7,7 +7,6 @@
 #include <vector>
 
 #include "cni_config.h"
-#include "host_ports.h"
 #include "mk/podnetwork/attachments.h"
 #include "mk/podnetwork/pod_network.h"
 #include "mk/rt/blocking.h"
@@ -32,8 +31,9 @@ class CniNetwork final : public PodNetwork, public PodAttachments {
   bool ready() const override { return network_ != nullptr && trouble_.empty(); }
   std::string missing() const override;
   std::string vtep_mac() const override { return ""; }
-  rt::Task<Result<void>> set_peers(std::vector<PeerNode>) override { co_return ok(); }
-  rt::Task<Result<void>> mend() override;
+  rt::Task<Result<void>> set_peers(std::vector<PeerNode> peers) override;
+  rt::Task<Result<void>> mend(MendDepth depth) override;
+  std::uint64_t disturbances() const override;
   rt::Task<NetworkVerdict> check(NetworkCheckTargets targets) override;
   rt::Task<Result<void>> tear_down() override;
 
@@ -65,9 +65,8 @@ class CniNetwork final : public PodNetwork, public PodAttachments {
   std::string trouble_;                    // why it takes no pods
   std::string unread_;                     // why its file cannot be read
   std::optional<rt::MonoTime> unsettled_;  // since then there is no file that can be read
-  std::vector<IpAddress> node_;
-  std::vector<IpRange> cluster_;
-  bool ipv6_first_ = false, warned_ = false, has_foreign_proxy_ = false;
+  PodNetworkConfig config_;
+  bool ipv6_first_ = false, warned_ = false;
   std::uint64_t ports_turn_ = 0;
   // A plugin may hang, for example while it waits for DHCP, and must not hold up other pods then.
   rt::BlockingPool plugins_{4, std::chrono::seconds(1)};

@@ -5,8 +5,7 @@
 #include <algorithm>
 
 #include "mk/base/log.h"
-#include "mk/firewall/iptables.h"
-#include "mk/firewall/order.h"
+#include "mk/firewall/edge.h"
 
 namespace mk::podnetwork {
 
@@ -16,15 +15,6 @@ constexpr Log kLog("kubelet");
 
 bool is_port(int port) {
   return port > 0 && port < 65536;
-}
-
-Result<std::string> present_ports(const std::vector<IpFamily>& families) {
-  std::string out;
-  for (const auto family : families) {
-    MK_ASSIGN(const std::string saved, firewall::save_rules(family));
-    out += firewall::own_rules(saved, firewall::Owner::kHostPorts);
-  }
-  return out;
 }
 
 }  // namespace
@@ -39,9 +29,13 @@ std::string host_port_rules(IpFamily family, const std::vector<HostPort>& ports)
     if (!known || !is_port(port.host_port) || !is_port(port.container_port) || !is_of(family, pod_ip) ||
         !(any || is_of(family, port.host_ip)))
       continue;
-    to_pods += fmt::format("-A MK-HOSTPORTS {}-p {} -m {} --dport {} -j DNAT --to-destination {}\n",
-                           any ? "" : fmt::format("-d {}/{} ", port.host_ip, words.bits), protocol, protocol,
-                           port.host_port, endpoint_text(pod_ip, port.container_port));
+    const std::string match =
+        fmt::format("{0}-p {1} -m {1} --dport {2} ",
+                    any ? "" : fmt::format("-d {}/{} ", port.host_ip, words.bits), protocol, port.host_port);
+    for (const std::string& rule : firewall::hold_for_gate(match))
+      to_pods += "-A MK-HOSTPORTS " + rule + "\n";
+    to_pods += fmt::format("-A MK-HOSTPORTS {}-j DNAT --to-destination {}\n", match,
+                           endpoint_text(pod_ip, port.container_port));
     // The pod itself and the node's loopback cannot be answered under their own addresses.
     for (const auto& source : {fmt::format("{}/{}", pod_ip, words.bits), std::string(words.loopback)})
       back += fmt::format("-A MK-HOSTPORTS-MASQ -s {} -d {}/{} -p {} -m {} --dport {} -j MASQUERADE\n",
@@ -68,52 +62,16 @@ bool is_stale(const netlink::Flow& flow, const std::vector<HostPort>& before,
          std::none_of(after.begin(), after.end(), serves);
 }
 
-void forget_stale_flows(const std::vector<IpFamily>& families, const std::vector<HostPort>& before,
+void forget_stale_flows(IpFamily family, const std::vector<HostPort>& before,
                         const std::vector<HostPort>& after, const std::vector<IpAddress>& node) {
   const auto is_udp = [](const HostPort& port) { return port.port.protocol == "udp"; };
   if (std::none_of(before.begin(), before.end(), is_udp) && std::none_of(after.begin(), after.end(), is_udp))
     return;
   const auto stale = [&](const netlink::Flow& flow) { return is_stale(flow, before, after, node); };
   // Where the kernel tracks no connections there is nothing to forget.
-  for (const auto family : families)
-    if (const auto forgotten = netlink::forget_flows(family, stale); !forgotten.ok())
-      kLog.warn("cannot delete old UDP connections, which may reach the wrong pod", "error",
-                forgotten.error().message());
-}
-
-Result<void> put_host_ports(IpFamily family, const std::vector<HostPort>& ports) {
-  return firewall::put_rules(family, host_port_rules(family, ports), firewall::Owner::kHostPorts);
-}
-
-Result<void> HostPortRules::write() {
-  for (const auto family : families_) MK_TRY(put_host_ports(family, ports_));
-  MK_ASSIGN(rules_, present_ports(families_));
-  return ok();
-}
-
-Result<void> HostPortRules::put(std::vector<HostPort> ports, const std::vector<IpAddress>& node,
-                                std::uint64_t turn) {
-  const std::lock_guard lock(mutex_);
-  if (turn < turn_) return ok();
-  turn_ = turn;
-  const auto before = std::exchange(ports_, std::move(ports));
-  for (const auto family : {IpFamily::kV4, IpFamily::kV6}) {
-    const bool known = std::find(families_.begin(), families_.end(), family) != families_.end();
-    const auto has = [family](const HostPort& port) { return is_of(family, port.pod_ip); };
-    if (!known && std::any_of(ports_.begin(), ports_.end(), has)) families_.push_back(family);
-  }
-  MK_TRY(write());
-  forget_stale_flows(families_, before, ports_, node);
-  return ok();
-}
-
-Result<bool> HostPortRules::mend() {
-  const std::lock_guard lock(mutex_);
-  if (ports_.empty()) return false;
-  MK_ASSIGN(const std::string present, present_ports(families_));
-  if (present == rules_) return false;
-  MK_TRY(write());
-  return true;
+  if (const auto forgotten = netlink::forget_flows(family, stale); !forgotten.ok())
+    kLog.warn("cannot delete old UDP connections, which may reach the wrong pod", "error",
+              forgotten.error().message());
 }
 
 }  // namespace mk::podnetwork

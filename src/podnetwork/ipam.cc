@@ -111,6 +111,12 @@ Result<std::vector<IpAddress>> Ipam::acquire(const std::string& owner, const std
   return addresses_at(*place);
 }
 
+Ipam::Leases Ipam::leases() const {
+  Leases out;
+  for (const auto& [owner, place] : leases_) out[owner] = addresses_at(place);
+  return out;
+}
+
 Result<void> Ipam::release(const std::string& owner) {
   const auto lease = leases_.find(owner);
   if (lease == leases_.end()) return ok();

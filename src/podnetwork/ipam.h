@@ -28,6 +28,8 @@ class Ipam {
   // Of the first range; 0 is the last address that a pod can have.
   IpAddress address_from_end(std::size_t count) const { return ranges_.front().at(last_place() - count); }
   Result<void> release(const std::string& owner);
+  using Leases = std::map<std::string, std::vector<IpAddress>>;  // by owner
+  Leases leases() const;
   // The first addresses of the ranges in the file, separated by commas. It needs no load().
   std::string saved_networks() const;
 

@@ -3,7 +3,6 @@
 #include <arpa/inet.h>
 #include <fcntl.h>
 #include <linux/fib_rules.h>
-#include <linux/if_bridge.h>
 #include <linux/if_link.h>
 #include <linux/neighbour.h>
 #include <linux/rtnetlink.h>
@@ -24,13 +23,7 @@ namespace mk::podnetwork {
 namespace {
 
 constexpr int kOwnProtocol = 109;  // no routing daemon's (/etc/iproute2/rt_protos)
-
-std::string mac_bytes(const std::string& mac) {
-  std::string out;
-  for (const auto part : split(mac, ':'))
-    out.push_back(static_cast<char>(std::strtol(std::string(part).c_str(), nullptr, 16)));
-  return out;
-}
+constexpr int kMarkedTable = 243;  // also the priority of its rule, which precedes those of VPNs
 
 std::string mac_text(std::string_view bytes) {
   std::string out;
@@ -54,6 +47,10 @@ LinkInfo read_link_info(const std::string& answer) {
     if (attribute->rta_type == IFLA_MASTER) out.master = netlink::number_of<int>(attribute);
     if (attribute->rta_type == IFLA_ADDRESS) out.mac = mac_text(payload);
     if (attribute->rta_type == IFLA_IFNAME) out.name = payload.substr(0, payload.find('\0'));
+    if (attribute->rta_type != IFLA_LINKINFO) return;
+    netlink::walk_nested(attribute, [&out](const rtattr* info) {
+      out.is_bridge |= info->rta_type == IFLA_INFO_KIND && netlink::payload_of(info).starts_with("bridge");
+    });
   });
   out.index = header->ifi_index;
   out.is_up = (header->ifi_flags & IFF_UP) != 0;
@@ -70,11 +67,38 @@ netlink::NetlinkMessage address_message(int type, int flags, int index, const Ip
   return message;
 }
 
+netlink::NetlinkMessage mark_rule(int type, int flags, IpFamily family, std::uint32_t mark,
+                                  std::uint32_t mask) {
+  netlink::NetlinkMessage message(type, flags);
+  fib_rule_hdr body{};
+  body.family = static_cast<std::uint8_t>(words_of(family).number);
+  body.table = kMarkedTable;
+  body.action = FR_ACT_TO_TBL;
+  message.body(body).number(FRA_PRIORITY, kMarkedTable).text(FRA_IIFNAME, "lo");
+  message.number(FRA_FWMARK, mark).number(FRA_FWMASK, mask);
+  return message;
+}
+
 }  // namespace
+
+std::string mac_bytes(const std::string& mac) {
+  std::string out;
+  for (const auto part : split(mac, ':'))
+    out.push_back(static_cast<char>(std::strtol(std::string(part).c_str(), nullptr, 16)));
+  return out;
+}
 
 Result<Netlink> Netlink::open() {
   MK_ASSIGN(netlink::NetlinkSocket socket, NetlinkSocket::open());
   return Netlink(std::move(socket));
+}
+
+Result<NetworkNamespace> NetworkNamespace::create() {
+  const UniqueFd own(sys::open("/proc/thread-self/ns/net", O_RDONLY | O_CLOEXEC));
+  if (!own || ::unshare(CLONE_NEWNET) != 0) return sys_error("create", "a network namespace");
+  NetworkNamespace out{UniqueFd(sys::open("/proc/thread-self/ns/net", O_RDONLY | O_CLOEXEC))};
+  MK_INVARIANT(::setns(own.get(), CLONE_NEWNET) == 0);
+  return out;
 }
 
 Result<void> in_network_namespace(const std::string& namespace_path, const std::function<void()>& work) {
@@ -131,21 +155,13 @@ std::vector<LinkInfo> Netlink::links() {
   return out;
 }
 
-Result<void> Netlink::add_simple(const std::string& kind, const std::string& name, int mtu, int flags) {
-  Message message(RTM_NEWLINK, NLM_F_CREATE | flags);
+Result<void> Netlink::put_wireguard(const std::string& name, int mtu) {
+  Message message(RTM_NEWLINK, NLM_F_CREATE);
   message.body(ifinfomsg{}).text(IFLA_IFNAME, name).number(IFLA_MTU, mtu);
   const auto info = message.begin(IFLA_LINKINFO);
-  message.text(IFLA_INFO_KIND, kind);
+  message.text(IFLA_INFO_KIND, "wireguard");
   message.end(info);
-  return add_link(message, kind, name, EEXIST);
-}
-
-Result<void> Netlink::add_bridge(const std::string& name, int mtu) {
-  return add_simple("bridge", name, mtu, NLM_F_EXCL);
-}
-
-Result<void> Netlink::put_wireguard(const std::string& name, int mtu) {
-  return add_simple("wireguard", name, mtu, 0);
+  return add_link(message, "wireguard", name, EEXIST);
 }
 
 Result<void> Netlink::add_vxlan(const Vxlan& vxlan) {
@@ -177,60 +193,49 @@ Result<void> Netlink::add_vxlan(const Vxlan& vxlan) {
   return perform(resize, "set the MTU of " + vxlan.name);
 }
 
-Result<void> Netlink::add_veth(const std::string& name, const std::string& peer, int peer_namespace, int mtu,
-                               int bridge) {
+Result<void> Netlink::add_veth(const Veth& veth) {
   Message message(RTM_NEWLINK, NLM_F_CREATE | NLM_F_EXCL);
-  ifinfomsg body{};
-  if (bridge != 0) body.ifi_flags = body.ifi_change = IFF_UP;
-  message.body(body).text(IFLA_IFNAME, name).number(IFLA_MTU, mtu);
-  if (bridge != 0) message.number(IFLA_MASTER, bridge);
+  const auto describe = [&](const std::string& name, const std::string& mac) {
+    message.body(ifinfomsg{}).text(IFLA_IFNAME, name).number(IFLA_MTU, veth.mtu);
+    if (!mac.empty()) message.bytes(IFLA_ADDRESS, mac_bytes(mac));
+  };
+  describe(veth.name, veth.mac);
   const auto info = message.begin(IFLA_LINKINFO);
   message.text(IFLA_INFO_KIND, "veth");
   const auto data = message.begin(IFLA_INFO_DATA);
   const auto other = message.begin(VETH_INFO_PEER);
-  message.body(ifinfomsg{})
-      .text(IFLA_IFNAME, peer)
-      .number(IFLA_MTU, mtu)
-      .number(IFLA_NET_NS_FD, peer_namespace);
+  describe(veth.peer, veth.peer_mac);
+  if (veth.peer_namespace >= 0) message.number(IFLA_NET_NS_FD, veth.peer_namespace);
   message.end(other);
   message.end(data);
   message.end(info);
-  return add_link(message, "veth", name);
+  return add_link(message, "veth", veth.name);
 }
 
-Result<void> Netlink::set_mac(int index, const std::string& mac) {
+Result<void> Netlink::set_name_and_mac(int index, const std::string& name, const std::string& mac) {
   Message message(RTM_NEWLINK, 0);
   ifinfomsg link{};
   link.ifi_index = index;
-  const std::string bytes = mac_bytes(mac);
-  message.body(link).bytes(IFLA_ADDRESS, bytes);
-  return perform(message, "set the address of a device");
+  message.body(link).text(IFLA_IFNAME, name).bytes(IFLA_ADDRESS, mac_bytes(mac));
+  return perform(message, "set the name and the address of " + name);
 }
 
-Result<void> Netlink::set_up(int index) {
+Result<void> Netlink::set_flag(int index, unsigned flag, bool is_set) {
   Message message(RTM_NEWLINK, 0);
   ifinfomsg body{};
   body.ifi_index = index;
-  body.ifi_flags = body.ifi_change = IFF_UP;
+  body.ifi_change = flag;
+  body.ifi_flags = is_set ? flag : 0;
   message.body(body);
-  return perform(message, "bring an interface up");
+  return perform(message, "change the state of an interface");
 }
 
-Result<void> Netlink::join_bridge(int index, int bridge) {
-  Message join(RTM_NEWLINK, 0);
-  ifinfomsg body{};
-  body.ifi_index = index;
-  join.body(body).number(IFLA_MASTER, bridge);
-  MK_TRY(perform(join, "join the bridge"));
-  Message hairpin(RTM_NEWLINK, 0);
-  hairpin.body(body);
-  const auto info = hairpin.begin(IFLA_LINKINFO);
-  hairpin.text(IFLA_INFO_SLAVE_KIND, "bridge");
-  const auto data = hairpin.begin(IFLA_INFO_SLAVE_DATA);
-  hairpin.number<std::uint8_t>(IFLA_BRPORT_MODE, 1);
-  hairpin.end(data);
-  hairpin.end(info);
-  return perform(hairpin, "set hairpin mode");
+Result<void> Netlink::set_up(int index, bool is_up) {
+  return set_flag(index, IFF_UP, is_up);
+}
+
+Result<void> Netlink::set_no_arp(int index) {
+  return set_flag(index, IFF_NOARP, true);
 }
 
 Result<void> Netlink::delete_link(const std::string& name) {
@@ -270,6 +275,11 @@ Result<void> Netlink::put_route(const IpRange& destination, const std::optional<
   return add_route(destination, via, index, RTPROT_STATIC, via.has_value(), metric);
 }
 
+Result<void> Netlink::put_local_route(const IpAddress& address, int index) {
+  return add_route({address, words_of(address.family()).bits}, std::nullopt, index, RTPROT_STATIC, false, 0,
+                   RT_TABLE_LOCAL);
+}
+
 Result<void> Netlink::put_source_route(const IpAddress& source, const IpAddress& via, int index) {
   constexpr int kTable = 242;  // far from those that the plugins sbr and vrf choose
   MK_TRY(add_route({source.first_of(0), 0}, via, index, RTPROT_STATIC, true, 0, kTable));
@@ -281,6 +291,19 @@ Result<void> Netlink::put_source_route(const IpAddress& source, const IpAddress&
   body.action = FR_ACT_TO_TBL;
   message.body(body).address(FRA_SRC, source);
   return perform(message, "add a routing rule for " + source.str());
+}
+
+// The rule comes first, because a kernel without routing tables would put the route into its only one.
+Result<void> Netlink::put_marked_route(IpFamily family, std::uint32_t mark, std::uint32_t mask, int index) {
+  Message rule = mark_rule(RTM_NEWRULE, NLM_F_CREATE | NLM_F_EXCL, family, mark, mask);
+  MK_TRY(perform(rule, "add a routing rule", EEXIST));
+  const IpRange everywhere{IpAddress::parse(words_of(family).any).value(), 0};
+  return add_route(everywhere, std::nullopt, index, RTPROT_STATIC, false, 0, kMarkedTable);
+}
+
+void Netlink::delete_marked_route(IpFamily family, std::uint32_t mark, std::uint32_t mask) {
+  Message rule = mark_rule(RTM_DELRULE, 0, family, mark, mask);
+  (void)transact(rule);
 }
 
 Result<void> Netlink::put_neighbor_route(const IpRange& destination, const IpAddress& via, int index) {
@@ -296,7 +319,7 @@ Result<void> Netlink::add_route(const IpRange& destination, const std::optional<
   body.rtm_table = static_cast<std::uint8_t>(table == 0 ? RT_TABLE_MAIN : table);
   body.rtm_protocol = static_cast<std::uint8_t>(protocol);
   body.rtm_scope = via ? RT_SCOPE_UNIVERSE : RT_SCOPE_LINK;
-  body.rtm_type = RTN_UNICAST;
+  body.rtm_type = table == RT_TABLE_LOCAL ? RTN_LOCAL : RTN_UNICAST;
   if (onlink) body.rtm_flags = RTNH_F_ONLINK;
   message.body(body);
   if (destination.prefix > 0) message.address(RTA_DST, destination.at(0));

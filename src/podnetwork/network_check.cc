@@ -8,7 +8,6 @@
 namespace mk::podnetwork {
 namespace {
 
-constexpr const char* kTrialBridge = "mkcheck0";
 constexpr const char* kTrialTunnel = "mkcheck1";
 constexpr const char* kTrialEncryption = "mkcheck2";
 
@@ -19,9 +18,6 @@ Error lacks(const std::string& part, const std::string& module, const std::strin
 }
 
 Result<void> make_devices(Netlink& netlink, std::string_view backend) {
-  if (auto made = netlink.add_bridge(kTrialBridge, 1500); !made.ok())
-    return lacks("network bridges, which pods are connected to", "bridge",
-                 " (" + made.error().message() + ")");
   Netlink::Vxlan tunnel;
   tunnel.name = kTrialTunnel;
   tunnel.mac = "02:00:00:00:00:01";
@@ -52,7 +48,7 @@ Result<void> check_pod_network(std::string_view backend) {
   if (backend == kWireGuard) load_kernel_module("wireguard");
   MK_ASSIGN(Netlink netlink, Netlink::open());
   auto made = make_devices(netlink, backend);
-  for (const char* name : {kTrialEncryption, kTrialTunnel, kTrialBridge}) MK_TRY(netlink.delete_link(name));
+  for (const char* name : {kTrialEncryption, kTrialTunnel}) MK_TRY(netlink.delete_link(name));
   return made;
 }
 

@@ -1,3 +1,4 @@
+#include "host_ports.h"
 #include "ipam.h"
 #include "test_network.h"
 
@@ -100,11 +101,13 @@ TEST_CASE("pods reach each other, on one node and over the VXLAN", "[root]") {
                                                                      "0a:00:00:00:00:01")}))
               .ok());
   REQUIRE(run(first.loop, first.network.set_peers({second_peer})).ok());
-  REQUIRE(run(first.loop, first.network.configure(config_of("10.42.1.0/24", "192.168.77.1"))).ok());  // again
+  auto again = config_of("10.42.1.0/24", "192.168.77.1");
+  again.peers = {second_peer};
+  REQUIRE(run(first.loop, first.network.configure(again)).ok());
   const auto routes = rt::run_process_blocking(rt::Command({"ip", "route"}));
   CHECK(routes->out.find("10.42.2.0/24") != std::string::npos);
   CHECK(routes->out.find("10.42.3.0/24") == std::string::npos);
-  CHECK(routes->out.find("10.43.0.0/16 dev mk0") != std::string::npos);
+  CHECK(routes->out.find("10.43.0.0/16 dev vethmk-node") != std::string::npos);
   two.enter();
   REQUIRE(run(second.loop, second.network.set_peers({first_peer})).ok());
 
@@ -115,7 +118,7 @@ TEST_CASE("pods reach each other, on one node and over the VXLAN", "[root]") {
   one.enter();
   CHECK(run(first.loop, first.network.tear_down()).ok());
   const auto links = rt::run_process_blocking(rt::Command({"ip", "link"}));
-  CHECK(links->out.find("mk0") == std::string::npos);
+  CHECK(links->out.find("vethmk") == std::string::npos);
   CHECK(links->out.find("mkvx") == std::string::npos);
   const auto rules = rt::run_process_blocking(rt::Command({"iptables-save"}));
   CHECK(rules->out.find("MK-") == std::string::npos);
@@ -215,24 +218,59 @@ TEST_CASE("pods reach each other by IPv6, with IPv4 beside it or alone", "[root]
   }
 }
 
-TEST_CASE("the gateway keeps its address when pods come and go", "[root]") {
+TEST_CASE("a pod of an earlier release stays on the bridge, which goes with it", "[root]") {
   if (skip_without_network()) return;
-  const Namespace space;
-  space.enter();
-  auto netlink = Netlink::open();
-  REQUIRE(netlink->add_bridge("wan0", 1500).ok());
-  REQUIRE(netlink->add_address(netlink->link("wan0")->index, *IpRange::parse("192.168.79.1/24")).ok());
-  NetNode node(space, "10.42.1.0/24", "192.168.79.1");
-  space.enter();
-  const std::string before = netlink->link("mk0")->mac;
-  // The kernel gives a bridge the least of its ports' addresses, if it has none of its own.
-  const auto done =
-      rt::run_process_blocking(rt::Command({"sh", "-c",
-                                            "ip link add least address 02:00:00:00:00:01 type veth peer name "
-                                            "other && ip link set least master mk0"}));
-  REQUIRE(done->err.empty());
-  CHECK(netlink->link("mk0")->mac == before);
-  space.leave();
+  const Namespace one, two;
+  connect(one, two);
+  NetNode node(one, "10.42.1.0/24", "192.168.77.1");
+  const std::string address = node.serve("old");
+  const std::string link = shell("ip -o link | grep -o 'vethmk[0-9a-f]\\+' | tr -d '\\n'");
+  shell("ip link add mk0 up type bridge; ip address add 10.42.1.1/24 dev mk0; ip route flush dev " + link +
+        "; ip address flush dev " + link + "; ip link set " + link + " address 02:00:00:00:00:07 master mk0");
+  REQUIRE(run(node.loop, node.network.mend(MendDepth::kWhole)).ok());
+  CHECK_THAT(shell("ip -o link show " + link), Catch::Contains("master mk0"));
+  CHECK(node.fetch(address) == "stdout F old\n");
+
+  shell("ip link set " + link + " nomaster");
+  for (int i = 0; i < 2; ++i) REQUIRE(run(node.loop, node.network.mend(MendDepth::kWhole)).ok());
+  CHECK_THAT(shell("ip link; iptables-save"), !Catch::Contains(" mk0"));
+  CHECK_THAT(shell("ip route get " + address), Catch::Contains("dev " + link));
+  one.leave();
+}
+
+TEST_CASE("a node opens the tunnel's port only while it has peers, and pods cannot route for the node",
+          "[root]") {
+  if (skip_without_network()) return;
+  const Namespace one, two;
+  connect(one, two);
+  NetNode node(one, "10.42.1.0/24", "192.168.77.1");
+  node.serve("near");
+  CHECK(shell("cat /proc/sys/net/ipv6/conf/vethmk[0-9a-f]*/disable_ipv6") == "1\n");
+  for (const bool has_peer : {false, true, false}) {
+    std::vector<PeerNode> peers;
+    if (has_peer) peers.push_back(peer("two", "192.168.77.2", "10.42.2.0/24", "0a:00:00:00:00:01"));
+    REQUIRE(run(node.loop, node.network.set_peers(peers)).ok());
+    REQUIRE(run(node.loop, node.network.mend(MendDepth::kWhole)).ok());
+    CHECK(shell("ss -Huln sport = 8472").empty() != has_peer);
+  }
+  one.leave();
+}
+
+TEST_CASE("the node stops limiting forwarding when another program turns it on", "[root]") {
+  if (skip_without_network()) return;
+  const Namespace one, two;
+  connect(one, two);
+  one.enter();
+  shell("sysctl -qw net.ipv4.ip_forward=0");
+  NetNode node(one, "10.42.1.0/24", "192.168.77.1");
+  for (const char* value : {"1", "0"}) {
+    shell(std::string("sysctl -qw net.ipv4.ip_forward=") + value);
+    REQUIRE(run(node.loop, node.network.mend(MendDepth::kWhole)).ok());
+    const bool is_own = value == std::string("0");
+    CHECK(shell("sysctl -n net.ipv4.ip_forward") == (is_own ? "2\n" : "1\n"));
+    CHECK((shell("iptables -t mangle -S MK-ROUTER").find("DROP") != std::string::npos) == is_own);
+  }
+  one.leave();
 }
 
 TEST_CASE("an existing VXLAN follows the MTU of the node's network card", "[root]") {
@@ -255,10 +293,7 @@ TEST_CASE("what others remove of the pod network is made again", "[root]") {
   if (skip_without_network()) return;
   const Namespace space;
   space.enter();
-  auto netlink = Netlink::open();
-  REQUIRE(netlink->add_bridge("wan0", 1500).ok());
-  REQUIRE(netlink->add_address(netlink->link("wan0")->index, *IpRange::parse("192.168.78.1/24")).ok());
-  REQUIRE(netlink->set_up(netlink->link("wan0")->index).ok());
+  shell("ip link add wan0 up type bridge; ip address add 192.168.78.1/24 dev wan0");
   NetNode node(space, "10.42.1.0/24", "192.168.78.1");
   space.enter();
   REQUIRE(run(node.loop,
@@ -272,22 +307,23 @@ TEST_CASE("what others remove of the pod network is made again", "[root]") {
     return output({"sh", "-c", "iptables-save | grep ^-A"}) + output({"ip", "-o", "route"}) +
            output({"ip", "neigh", "show", "dev", "mkvx.1"});
   };
-  const std::string before = state();
   const std::string address = node.serve("near");
-  for (const char* damage :
-       {"iptables -F; iptables -t nat -F; iptables -X; iptables -t nat -X", "iptables -F MK-FORWARD",
-        "iptables -t nat -D PREROUTING -j MK-HOSTPORTS", "ip link del mkvx.1", "ip route del 10.42.2.0/24",
-        "ip route del 10.42.1.0/24", "ip link del mk0"}) {
+  const std::string before = state();
+  for (const char* damage : {"iptables -F; iptables -t nat -F; iptables -X; iptables -t nat -X",
+                             "iptables -F MK-FORWARD", "iptables -t nat -D PREROUTING -j MK-HOSTPORTS",
+                             "ip link del mkvx.1", "ip route del 10.42.2.0/24", "ip route del 10.42.1.0/24",
+                             "ip route del 10.42.1.2", "iptables -t mangle -F", "ip link del vethmk-node"}) {
     INFO(damage);
     space.enter();
     const auto done = rt::run_process_blocking(rt::Command({"sh", "-c", damage}));
     REQUIRE(done->err.empty());
     CHECK(state() != before);
-    REQUIRE(run(node.loop, node.network.mend()).ok());
+    REQUIRE(run(node.loop, node.network.mend(MendDepth::kWhole)).ok());
     const std::string after = state();
-    for (const char* part : {"MK-HOSTPORTS -p tcp -m tcp --dport 8080", "-j MK-INPUT",
-                             "-A MK-FORWARD -i mk0 -j ACCEPT", "10.42.2.0/24 via 10.42.2.0 dev mkvx.1",
-                             "10.42.1.0/24 dev mk0", "10.43.0.0/16 dev mk0", "0a:00:00:00:00:01"})
+    for (const char* part :
+         {"MK-HOSTPORTS -p tcp -m tcp --dport 8080", "-j MK-INPUT", "-A MK-FORWARD -i vethmk+ -j ACCEPT",
+          "-j MK-EDGE", "10.42.1.2 dev vethmk", "10.42.2.0/24 via 10.42.2.0 dev mkvx.1",
+          "10.42.1.0/24 dev vethmk-node", "10.43.0.0/16 dev vethmk-node", "0a:00:00:00:00:01"})
       CHECK(after.find(part) != std::string::npos);
   }
   CHECK(node.fetch(address) == "stdout F near\n");  // also by the pod that was there before

@@ -3,9 +3,9 @@
 #include <string>
 #include <vector>
 
-#include "bridge_network.h"
 #include "cni_network.h"
 #include "plugin_chain.h"
+#include "routed_network.h"
 
 namespace mk::podnetwork {
 
@@ -30,7 +30,7 @@ class NodeNetwork final : public AttachingNetwork {
   }
   void set_installers(PluginInstallers installers) override;
   AddedPlugins added_plugins() const override { return chain_.added(); }
-  rt::Task<Result<void>> mend() override;
+  rt::Task<Result<void>> mend(MendDepth depth) override;
   std::uint64_t disturbances() const override { return chosen_.disturbances(); }
   rt::Task<NetworkVerdict> check(NetworkCheckTargets targets) override {
     return chosen_.check(std::move(targets));
@@ -52,7 +52,7 @@ class NodeNetwork final : public AttachingNetwork {
   rt::BlockingPool& pool_;
   const bool with_plugins_;
   const std::string own_folder_, records_;
-  BridgeNetwork own_;
+  RoutedNetwork own_;
   PluginChain chain_;
   CniNetwork cni_;
   PodNetwork& chosen_;

@@ -19,8 +19,8 @@ std::string cni_variable(const char* name) {
   return value == nullptr ? "" : value;
 }
 
-Result<BridgeNetwork::Lease> read_lease(const Json& link) {
-  BridgeNetwork::Lease out;
+Result<RoutedNetwork::Lease> read_lease(const Json& link) {
+  RoutedNetwork::Lease out;
   out.plan.mtu = static_cast<int>(api::num(link, "mtu"));
   for (const Json& each : api::list(link, "addresses")) {
     const auto address = IpRange::parse(api::str(each, "address"));
@@ -77,7 +77,7 @@ Result<Json> answer_cni_command(const std::string& links, const Json& request) {
 
 }  // namespace
 
-Json cni::describe_link(const std::string& sandbox_id, const BridgeNetwork::Lease& lease) {
+Json cni::describe_link(const std::string& sandbox_id, const RoutedNetwork::Lease& lease) {
   api::JsonArray addresses;
   for (std::size_t i = 0; i < lease.addresses.size(); ++i) {
     const auto& ranges = lease.plan.ranges[i];

@@ -10,7 +10,7 @@
 
 namespace mk::podnetwork {
 
-PluginChain::PluginChain(rt::Loop& loop, rt::Clock& clock, BridgeNetwork& own, const std::string& data_dir)
+PluginChain::PluginChain(rt::Loop& loop, rt::Clock& clock, RoutedNetwork& own, const std::string& data_dir)
     : clock_(clock), own_(own), records_(data_dir + "/cni-added"), plugins_(loop, clock, {"", "", records_}) {
   for (const CniDirectories& each : known_cni_directories())
     offers_.emplace_back(each, data_dir + "/network");
@@ -66,7 +66,7 @@ rt::Task<Result<std::vector<std::string>>> PluginChain::attach(std::string sandb
                                                                AttachedPod pod) {
   MK_CO_ASSIGN(Choice choice, choose());
   if (choice.network.is_null()) co_return co_await own_.attach(std::move(sandbox_id), pid, std::move(pod));
-  MK_CO_ASSIGN(const BridgeNetwork::Lease lease, co_await own_.lease(sandbox_id, pod.preferred_ip));
+  MK_CO_ASSIGN(const RoutedNetwork::Lease lease, co_await own_.lease(sandbox_id, pod.preferred_ip));
   const std::string links = offers_.front().links(), link = links + "/" + cni::container_id(sandbox_id);
   MK_CO_TRY(make_dirs(links, 0700));
   MK_CO_TRY(replace_file(link, api::to_json(cni::describe_link(sandbox_id, lease))));

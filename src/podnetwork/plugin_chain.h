@@ -3,10 +3,10 @@
 #include <string>
 #include <vector>
 
-#include "bridge_network.h"
 #include "cni_network.h"
 #include "cni_offer.h"
 #include "mk/base/retried_work.h"
+#include "routed_network.h"
 
 namespace mk::podnetwork {
 
@@ -14,7 +14,7 @@ namespace mk::podnetwork {
 // any.
 class PluginChain {
  public:
-  PluginChain(rt::Loop& loop, rt::Clock& clock, BridgeNetwork& own, const std::string& data_dir);
+  PluginChain(rt::Loop& loop, rt::Clock& clock, RoutedNetwork& own, const std::string& data_dir);
 
   void start(rt::Group& group) { plugins_.finish(group); }
   void set_installers(PluginInstallers installers);
@@ -37,7 +37,7 @@ class PluginChain {
   Result<Choice> choose() const;
 
   rt::Clock& clock_;
-  BridgeNetwork& own_;
+  RoutedNetwork& own_;
   const std::string records_;
   CniNetwork plugins_;
   std::vector<CniOffer> offers_;

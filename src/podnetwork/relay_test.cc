@@ -37,7 +37,7 @@ struct Site {
 
   void mend() {
     space.enter();
-    REQUIRE(run(loop, network->mend()).ok());
+    REQUIRE(run(loop, network->mend(MendDepth::kWhole)).ok());
   }
 
   std::string check(const Site& other) {
@@ -51,7 +51,7 @@ struct Site {
   TempDir dir;
   rt::Loop loop;
   std::optional<rt::BlockingPool> pool;
-  std::optional<BridgeNetwork> network;
+  std::optional<RoutedNetwork> network;
   PeerNode seen;
 };
 
@@ -60,8 +60,8 @@ struct Site {
 void put_behind_nat(const Site& site, const Site& router, const Site& cloud, int number) {
   router.space.enter();
   auto netlink = Netlink::open();
-  REQUIRE(netlink->add_veth("wan0", "wan" + std::to_string(number), cloud.space.own.get(), 1500).ok());
-  REQUIRE(netlink->add_veth("lan0", "wan0", site.space.own.get(), 1500).ok());
+  REQUIRE(netlink->add_veth({"wan0", "wan" + std::to_string(number), cloud.space.own.get()}).ok());
+  REQUIRE(netlink->add_veth({"lan0", "wan0", site.space.own.get()}).ok());
   const std::string n = "n=" + std::to_string(number) + "; ";
   cloud.shell(n + "ip link set wan$n up; ip addr add 192.168.7$n.1/24 dev wan$n");
   router.shell(n + R"(

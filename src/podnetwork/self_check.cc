@@ -1,8 +1,7 @@
 #include "self_check.h"
 
-#include <fcntl.h>
 #include <fmt/core.h>
-#include <sched.h>
+#include <unistd.h>
 
 #include <algorithm>
 
@@ -30,21 +29,19 @@ class CheckSandbox {
   CheckSandbox(const CheckSandbox&) = delete;
   CheckSandbox& operator=(const CheckSandbox&) = delete;
 
-  Result<void> connect(const BridgeNetwork::Plan& plan, const std::vector<IpAddress>& addresses) {
-    const UniqueFd own(sys::open(kOwnNamespace, O_RDONLY | O_CLOEXEC));
-    if (!own || ::unshare(CLONE_NEWNET) != 0) return sys_error("create", "a network namespace");
-    namespace_ = UniqueFd(sys::open(kOwnNamespace, O_RDONLY | O_CLOEXEC));
-    const auto may_ping =
-        netlink::write_sysctl("net/ipv4/ping_group_range", fmt::format("{0} {0}", ::getegid()));
-    MK_INVARIANT(::setns(own.get(), CLONE_NEWNET) == 0);
-    can_ping_ = may_ping.ok();
-    return connect_pod(plan, addresses, id_, path());
+  Result<void> connect(const RoutedNetwork::Plan& plan, const std::vector<IpAddress>& addresses) {
+    MK_ASSIGN(namespace_, NetworkNamespace::create());
+    MK_TRY(in_network_namespace(namespace_.path(), [this] {
+      can_ping_ =
+          netlink::write_sysctl("net/ipv4/ping_group_range", fmt::format("{0} {0}", ::getegid())).ok();
+    }));
+    return connect_pod(plan, addresses, id_, namespace_.path());
   }
 
   template <class T>
   Result<T> inside(const std::function<Result<T>()>& work) const {
     Result<T> out = Error(Reason::kInternalError, "cannot enter the network namespace");
-    MK_TRY(in_network_namespace(path(), [&] { out = work(); }));
+    MK_TRY(in_network_namespace(namespace_.path(), [&] { out = work(); }));
     return out;
   }
 
@@ -55,12 +52,8 @@ class CheckSandbox {
   bool can_ping() const { return can_ping_; }  // not with a read-only /proc/sys
 
  private:
-  static constexpr const char* kOwnNamespace = "/proc/thread-self/ns/net";
-
-  std::string path() const { return fmt::format("/proc/thread-self/fd/{}", namespace_.get()); }
-
   std::string id_;
-  UniqueFd namespace_;
+  NetworkNamespace namespace_;
   bool can_ping_ = false;
 };
 
@@ -130,7 +123,7 @@ Result<CheckResults> probe_all(const SelfCheck& check, const CheckSandbox& clien
   std::vector<NodeUnderCheck> nodes = nodes_under_check(check);
   const std::size_t pinged = client.can_ping() ? nodes.size() : 0;
   for (std::size_t i = 0; i < pinged; ++i)
-    for (const int size : {0, check.plan.mtu}) probes.push_back({kPing, nodes[i].bridge, 0, "", size});
+    for (const int size : {0, check.plan.tunnel_mtu}) probes.push_back({kPing, nodes[i].bridge, 0, "", size});
 
   MK_ASSIGN(const std::vector<bool> answers, client.probe(probes));
   auto answer = answers.begin();

@@ -4,8 +4,8 @@
 #include <string>
 #include <vector>
 
-#include "bridge_network.h"
 #include "mk/podnetwork/network_check.h"
+#include "routed_network.h"
 
 // Checks the pod network from two empty network namespaces that are connected like pods.
 namespace mk::podnetwork {
@@ -15,7 +15,7 @@ inline constexpr std::array<const char*, 2> kCheckSandboxes = {"network-check-cl
                                                                "network-check-server"};
 
 struct SelfCheck {
-  BridgeNetwork::Plan plan;
+  RoutedNetwork::Plan plan;
   std::array<std::vector<IpAddress>, 2> addresses;  // leased for kCheckSandboxes
   std::vector<PeerNode> plain, encrypted;           // the other nodes, by the way to them
   RelayChoice relaying;

@@ -5,8 +5,8 @@
 
 #include <fstream>
 
-#include "bridge_network.h"
 #include "containers/test_node.h"
+#include "routed_network.h"
 
 // Nodes with pods for unit tests, in network namespaces on one machine. Needs root.
 namespace mk::podnetwork::testing {
@@ -39,11 +39,19 @@ inline bool skip_without_network() {
   return true;
 }
 
+inline std::string shell(const std::string& script) {
+  const auto done = rt::run_process_blocking(rt::Command({"sh", "-ec", script}));
+  REQUIRE(done.ok());
+  INFO(script << ": " << done->err);
+  REQUIRE(done->success());
+  return done->out;
+}
+
 // By a wire with 192.168.77.1 and fd77::1 at one end, .2 and ::2 at the other.
 inline void connect(const Namespace& one, const Namespace& two) {
   one.enter();
   auto netlink = Netlink::open();
-  REQUIRE(netlink->add_veth("wan0", "wan0", two.own.get(), 1500).ok());
+  REQUIRE(netlink->add_veth({"wan0", "wan0", two.own.get()}).ok());
   for (const auto& [space, addresses] :
        {std::pair(&one, "192.168.77.1/24,fd77::1/64"), std::pair(&two, "192.168.77.2/24,fd77::2/64")}) {
     space->enter();
@@ -110,7 +118,7 @@ struct NetNode {
   rt::Loop loop;
   rt::BlockingPool pool{2};
   TempDir dir;
-  BridgeNetwork network{pool, dir.path()};
+  RoutedNetwork network{pool, dir.path()};
   std::optional<TestNode> node;
 };
 

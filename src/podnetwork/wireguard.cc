@@ -20,7 +20,7 @@
 namespace mk::podnetwork {
 namespace {
 
-using Plan = BridgeNetwork::Plan;
+using Plan = RoutedNetwork::Plan;
 
 constexpr std::uint16_t kKeepAlive = 25;  // seconds: what NAT and firewalls on the way remember at least
 
@@ -216,7 +216,7 @@ Result<std::string> private_key_in(const std::string& path) {
 
 Result<void> put_wireguard(Netlink& netlink, Plan& plan) {
   if (!netlink.link(kWireGuardDevice)) load_kernel_module("wireguard");
-  MK_TRY(netlink.put_wireguard(kWireGuardDevice, plan.mtu));
+  MK_TRY(netlink.put_wireguard(kWireGuardDevice, plan.tunnel_mtu));
   MK_ASSIGN(WireGuard device, WireGuard::open());
   MK_TRY(device.set_key(key_bytes(plan.private_key), wireguard_port(plan)));
   std::string own;

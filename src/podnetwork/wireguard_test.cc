@@ -106,7 +106,7 @@ TEST_CASE("nodes encrypt where both can, and never speak in the clear where one 
         Case{kRequired, true, false, false, Way::kNone}, Case{kRequired, true, true, false, Way::kNone},
         Case{kRequired, true, false, true, Way::kEncrypted}}) {
     INFO(static_cast<int>(each.own) << each.own_key << each.required << each.key);
-    BridgeNetwork::Plan plan;
+    RoutedNetwork::Plan plan;
     plan.encryption = each.own;
     if (each.own_key) plan.public_key = kOneKey;
     PeerNode other = peer("other", "10.0.0.2", "10.42.2.0/24", "0a:00:00:00:00:01");
@@ -114,7 +114,7 @@ TEST_CASE("nodes encrypt where both can, and never speak in the clear where one 
     if (each.key) other.public_key = kOtherKey;
     CHECK(way_to(plan, other) == each.way);
   }
-  BridgeNetwork::Plan plan;
+  RoutedNetwork::Plan plan;
   plan.encryption = Encryption::kRequired;
   plan.public_key = kOneKey;
   PeerNode other = peer("other", "10.0.0.2", "10.42.2.0/24", "0a:00:00:00:00:01");
@@ -212,7 +212,7 @@ TEST_CASE("encryption outlives what happens to a node", "[root]") {
     (void)wire.heard();
     CHECK_FALSE(reaches());
     CHECK(wire.heard().find(IpAddress::parse(far)->bytes()) == std::string::npos);
-    REQUIRE(run(two.nodes[0]->loop, two.nodes[0]->network.mend()).ok());
+    REQUIRE(run(two.nodes[0]->loop, two.nodes[0]->network.mend(MendDepth::kWhole)).ok());
     CHECK(reaches());
   }
   const std::string before = two.nodes[0]->network.public_key();
@@ -249,6 +249,6 @@ TEST_CASE("a node is found at its external address", "[root]") {
   REQUIRE(run(two.nodes[1]->loop, two.nodes[1]->network.set_peers({van})).ok());
   two.spaces[0].enter();
   REQUIRE(run(two.nodes[0]->loop, two.nodes[0]->network.set_peers({server})).ok());
-  REQUIRE(run(two.nodes[0]->loop, two.nodes[0]->network.mend()).ok());
+  REQUIRE(run(two.nodes[0]->loop, two.nodes[0]->network.mend(MendDepth::kWhole)).ok());
   CHECK(two.nodes[0]->fetch(far).ends_with("stdout F far\n"));  // WireGuard tries again after five seconds
 }

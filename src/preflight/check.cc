@@ -94,6 +94,7 @@ class Check : public instance::OneOff {
       tell({check_network(options_, families)});
       tell(check_kernel());
       tell(co_await check_containers());
+      tell(check_closing_ports(options_.data_dir));
     }
     tell(check_ports(options_));
     if (!options_.witness) tell(check_restic(options_));
@@ -154,6 +155,18 @@ int check(instance::Options options, bool is_json, Result<void> settings) {
   std::fputs("mk check: run it as root, or with --rootless: it tries a container and firewall rules\n",
              stderr);
   return 2;
+}
+
+int check_upgrade(const instance::Options& options, bool is_json) {
+  if (::geteuid() != 0) {
+    std::fputs("mk check: run it as root: it reads the firewall's rules\n", stderr);
+    return 2;
+  }
+  CheckReport report(is_json);
+  report.add(check_closing_ports(options.data_dir));
+  report.finish("be upgraded without cutting off traffic");
+  constexpr int kCutsTraffic = 3;  // the install script stops only at this exit code
+  return report.is_complete() ? 0 : kCutsTraffic;
 }
 
 }  // namespace mk::preflight

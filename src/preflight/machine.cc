@@ -42,8 +42,9 @@ constexpr std::string_view kRules =
     "COMMIT\n*filter\n:MK-CHECK - [0:0]\n"
     "-A MK-CHECK -m mark --mark 0x4000/0x4000 -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT\n"
     "-A MK-CHECK -j REJECT\n"
-    "COMMIT\n";
+    "COMMIT\n*mangle\n:MK-CHECK - [0:0]\nCOMMIT\n";
 constexpr std::string_view kNoRules =
+    "*mangle\n:MK-CHECK - [0:0]\n-X MK-CHECK\nCOMMIT\n"
     "*nat\n:MK-CHECK - [0:0]\n-X MK-CHECK\nCOMMIT\n*filter\n:MK-CHECK - [0:0]\n-X MK-CHECK\nCOMMIT\n";
 
 std::string restore(IpFamily family, std::string_view rules) {

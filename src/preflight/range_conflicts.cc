@@ -3,6 +3,8 @@
 #include <fmt/format.h>
 #include <net/if.h>
 
+#include "mk/firewall/interfaces.h"
+
 namespace mk::preflight {
 
 std::vector<RangeConflict> find_range_conflicts(const std::string& flag, const std::vector<IpRange>& ranges,
@@ -10,7 +12,8 @@ std::vector<RangeConflict> find_range_conflicts(const std::string& flag, const s
                                                 const std::string& node_address) {
   std::vector<RangeConflict> out;
   for (const netlink::Device& device : devices) {
-    if ((device.flags & (IFF_UP | IFF_LOOPBACK)) != IFF_UP || device.name.starts_with("mk")) continue;
+    if ((device.flags & (IFF_UP | IFF_LOOPBACK)) != IFF_UP || firewall::is_own_interface(device.name))
+      continue;
     for (const netlink::DeviceAddress& each : device.addresses) {
       const IpRange& own = each.range;
       const IpRange* range = of_family(ranges, own.family());

@@ -23,5 +23,6 @@ TEST_CASE("a range conflicts with the networks of the machine that it overlaps")
   CHECK(conflict("eth0", "10.41.0.5/16") == "none");
   CHECK(conflict("nodelocaldns", "10.42.0.10/32") == "none");
   CHECK(conflict("mk0", "10.42.0.1/24") == "none");
+  CHECK(conflict("vethmk-node", "10.42.0.1/24") == "none");
   CHECK(conflict("cni0", "10.42.0.1/24", 0) == "none");
 }

@@ -22,11 +22,11 @@ void CheckReport::add(const CheckResults& findings) {
   }
 }
 
-void CheckReport::finish() {
+void CheckReport::finish(const char* action) {
   if (is_json_)
     std::puts(api::to_json(api::JsonObject{{"items", std::move(items_)}}).c_str());
   else
-    std::printf("\nthis machine can%s run mk\n", is_complete_ ? "" : "not");
+    std::printf("\nthis machine can%s %s\n", is_complete_ ? "" : "not", action);
 }
 
 }  // namespace mk::preflight

@@ -31,13 +31,15 @@ FamilyRules::FamilyRules(IpFamily family, rt::BlockingPool& pool, const ProxyOpt
       serves_(options.serves),
       published_(options.published),
       node_port_addresses_(options.node_port_addresses),
+      routed_networks_(IpSet(options.routed_networks).ranges(family)),
       pool_(pool),
       read_again_(std::move(read_again)) {
+  if (const auto* range = of_family(options.service_cidr, family)) service_cidr_ = range->network().str();
   for (const auto& redirect : options.local_redirects)
     if (is_of(family, redirect.local_address)) redirects_.push_back(redirect);
   if (const auto* range = of_family(options.cluster_cidr, family)) {
     cluster_cidr_ = range->str();
-    if (serves_ && nat_chains_coexist()) maps_.emplace(*range);
+    if (serves_ && nat_chains_coexist()) maps_.emplace(*range, routed_networks_);
   }
 }
 
@@ -47,6 +49,8 @@ rt::Task<Result<void>> FamilyRules::start() {
   Facts facts;
   facts.family = family_;
   facts.cluster_cidr = cluster_cidr_;
+  facts.service_cidr = service_cidr_;
+  facts.routed_networks = routed_networks_;
   facts.random_fully = features.random_fully;
   facts.serves = serves_;
   facts.published = published_;

@@ -49,11 +49,12 @@ class FamilyRules {
   const IpFamily family_;
   const bool serves_;
   const IpSet published_, node_port_addresses_;
+  const std::vector<IpRange> routed_networks_;
   rt::BlockingPool& pool_;
   std::vector<LocalRedirect> redirects_;
   std::map<std::string, std::string>
       replacements_;  // by Service: the redirected address that its own endpoints serve
-  std::string cluster_cidr_;
+  std::string cluster_cidr_, service_cidr_;
   std::function<void(const std::string&)> read_again_;
   std::optional<ServiceMaps> maps_;  // none where the kernel refuses them: iptables then has all ports
   RuleBook book_{Facts()};

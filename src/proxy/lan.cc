@@ -16,6 +16,7 @@
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
 #include "mk/base/unique_fd.h"
+#include "mk/firewall/interfaces.h"
 #include "mk/netlink/devices.h"
 #include "mk/netlink/netlink.h"
 
@@ -152,7 +153,7 @@ void RealLan::look_at_cards() {
   std::erase_if(cards_, [](const netlink::Device& card) {
     constexpr unsigned kLive = IFF_UP | IFF_RUNNING;
     return (card.flags & (kLive | IFF_LOOPBACK | IFF_NOARP)) != kLive || card.mac.size() != kMacSize ||
-           card.name.starts_with("mk");
+           firewall::is_own_interface(card.name);
   });
 }
 

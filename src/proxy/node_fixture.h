@@ -25,6 +25,7 @@ struct Node {
   client::FakeClient client{*clock};
   std::unique_ptr<Proxy> proxy;
   std::vector<IpRange> cluster = ip_ranges("10.42.0.0/16");
+  std::vector<IpRange> routed;
   Server one{&pod1, "one", 8080}, two{&pod2, "two", 8080};
 
   Node() {
@@ -53,6 +54,7 @@ struct Node {
     ProxyOptions options;
     options.node_name = "n1";
     options.cluster_cidr = cluster;
+    options.routed_networks = routed;
     options.local_redirects = std::move(redirects);
     proxy = make_proxy(loop, other_clock ? *other_clock : *clock, *random, pool, client, options);
   }

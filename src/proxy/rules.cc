@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 
+#include "mk/firewall/edge.h"
 #include "mk/firewall/order.h"
 
 namespace mk::proxy {
@@ -203,7 +204,7 @@ class PortRules {
 
   void external_chain() {
     if (cluster_.empty()) return;
-    Rules& rules = own(ext_);
+    Rules& rules = own(ext_) = firewall::hold_for_gate("");
     if (!port_.external_local) {
       rules.push_back(fmt::format("{} -j MK-MARK-MASQ", comment("masquerade external traffic")));
       rules.push_back(fmt::format("-j {}", svc_));
@@ -293,7 +294,9 @@ ServiceRules make_guards(const std::vector<ServicePort>& ports, const Facts& fac
 // The node answers under an address of its own, so nothing needs masquerading on the way back.
 ServiceRules make_redirect(const Redirect& redirect, const Facts& facts) {
   ServiceRules out;
-  for (const auto& source : cluster_sources(facts))
+  std::vector<std::string> sources = cluster_sources(facts);
+  for (const IpRange& range : facts.routed_networks) sources.push_back(fmt::format("-s {} ", range.str()));
+  for (const auto& source : sources)
     out.shared[kServices].push_back(fmt::format(
         "{}-d {} -p {} -m {} --dport {} -m comment --comment \"{}\" -j DNAT --to-destination {}", source,
         alone(facts, redirect.frontend_ip), redirect.protocol, redirect.protocol, redirect.frontend_port,
@@ -319,16 +322,20 @@ std::vector<FixedChain> fixed_chains(const Facts& facts) {
         (is_v6 && range.prefix == 0 ? "! -d ::1/128 " : within(range)) +
         "-m comment --comment \"node ports; this must be the last rule\" -m addrtype --dst-type LOCAL -j "
         "MK-NODEPORTS");
+  // The host's firewall judges a packet that waits for the gate, and these rules see its copy.
+  unpublished.push_back(firewall::is_held() + " -j RETURN");
   // This closes host ports, whether mk or a CNI plugin has written their rules.
   if (!facts.published.has_all(facts.family) && !facts.cluster_cidr.empty())
     unpublished.push_back(
         fmt::format("! -s {0} -d {0} -m addrtype ! --src-type LOCAL -m conntrack --ctstate DNAT "
                     "-m comment --comment \"publish-addresses\" -j {1}",
                     facts.cluster_cidr, kUnpublished.name));
-  Rules forward{
-      fmt::format("-m comment --comment \"service traffic\" -m mark --mark {0}/{0} -j ACCEPT", kMark),
-      "-m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT"};
-  if (facts.drop_invalid) forward.insert(forward.begin(), "-m conntrack --ctstate INVALID -j DROP");
+  Rules forward{"-m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT"};
+  if (!facts.cluster_cidr.empty())
+    forward.push_back(
+        fmt::format("-s {0} -m comment --comment \"service traffic\" -m mark --mark {1}/{1} -j ACCEPT",
+                    facts.cluster_cidr, kMark));
+  if (facts.drop_invalid) forward.insert(forward.begin() + 1, "-m conntrack --ctstate INVALID -j DROP");
   std::vector<FixedChain> out{
       {kServices, {}, std::move(node_ports)},
       {kNodePorts, {}, {}},
@@ -343,8 +350,11 @@ std::vector<FixedChain> fixed_chains(const Facts& facts) {
       {kNoCluster, {}, {}},
       {kNoExternal, std::move(unpublished), {}},
   };
-  if (!facts.published.has_all(facts.family))
-    out.push_back({kUnpublished, close_outside(facts.published, facts, "-j DROP"), {}});
+  if (!facts.published.has_all(facts.family)) {
+    std::vector<IpRange> open = ip_ranges(facts.service_cidr);  // the node's edge decides about cluster IPs
+    open.insert(open.end(), facts.published.ranges().begin(), facts.published.ranges().end());
+    out.push_back({kUnpublished, close_outside(IpSet(open), facts, "-j DROP"), {}});
+  }
   if (!facts.node_port_addresses.has_all(facts.family))
     out.push_back({kNoHealthCheck, close_outside(facts.node_port_addresses, facts, "-j REJECT"), {}});
   // The mark is kube-proxy's too, and conntrack finds packets invalid whose flow eBPF programs carry in part.

@@ -31,7 +31,9 @@ struct ServiceRules {
 struct Facts {
   IpFamily family = IpFamily::kV4;
   std::string cluster_cidr;  // where pods live; "": unknown, then only hairpins are masqueraded
-  bool random_fully = true;  // this iptables knows MASQUERADE --random-fully
+  std::string service_cidr = {};
+  std::vector<IpRange> routed_networks = {};  // as in ProxyOptions
+  bool random_fully = true;                   // this iptables knows MASQUERADE --random-fully
   // A host with nf_conntrack_tcp_be_liberal has asymmetric routes, whose packets are INVALID.
   bool drop_invalid = true;
   bool serves = true;                                                  // as in ProxyOptions
@@ -54,7 +56,7 @@ ServiceRules make_rules(const std::vector<ServicePort>& ports, const Facts& fact
 // At an address that is a Service's alone nothing else answers: not this node's own servers, nor others that
 // the packet would be sent on to. To be put behind the Service's rules.
 ServiceRules make_guards(const std::vector<ServicePort>& ports, const Facts& facts);
-// For pods and the node itself: what is behind it answers nobody else.
+// For pods, routed networks and the node itself: what is behind it answers nobody else.
 ServiceRules make_redirect(const Redirect& redirect, const Facts& facts);
 
 // The chains that always exist: with the lines that stand before and after what the Services contribute.

@@ -70,11 +70,17 @@ FilterChanges ServiceMaps::everything() {
   out.add_set(kFrontendSet, frontend_fields());
   out.add_set(kHairpinSet, both_addresses);
   out.add_chain(kBalancerChain);
-  for (const auto& [chain, hook] :
-       {std::pair{"nat-prerouting", FilterHook::kPrerouting}, {"nat-output", FilterHook::kOutput}}) {
-    out.add_hook_chain(chain, "nat", hook, firewall::kServiceDnatPriority);
-    out.add_rule(chain, FilterRule(family).in_set(frontend_fields(), kFrontendSet).jump(kBalancerChain));
-  }
+  const auto balance = [&](FilterRule rule) {
+    return rule.in_set(frontend_fields(), kFrontendSet).jump(kBalancerChain);
+  };
+  out.add_hook_chain("nat-output", "nat", FilterHook::kOutput, firewall::kServiceDnatPriority);
+  out.add_rule("nat-output", balance(FilterRule(family)));
+  // This table outlives a reload of firewalld, which flushes the node's edge with all of iptables.
+  out.add_hook_chain("nat-prerouting", "nat", FilterHook::kPrerouting, firewall::kServiceDnatPriority);
+  out.add_rule("nat-prerouting",
+               balance(FilterRule(family).in_range(PacketField::kSource, cluster_cidr_, true)));
+  for (const IpRange& source : routed_networks_)
+    out.add_rule("nat-prerouting", balance(FilterRule(family).in_range(PacketField::kSource, source, true)));
   out.add_hook_chain("nat-postrouting", "nat", FilterHook::kPostrouting, firewall::kServiceSnatPriority);
   out.add_rule("nat-postrouting", FilterRule(family)
                                       .after_dnat()

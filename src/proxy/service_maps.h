@@ -15,7 +15,8 @@ class ServiceMaps {
   static constexpr const char* kTable = "mk-services";
   static constexpr int kFixedRules = 9;  // an intact table has at least so many
 
-  explicit ServiceMaps(IpRange cluster_cidr) : cluster_cidr_(cluster_cidr) {}
+  explicit ServiceMaps(IpRange cluster_cidr, std::vector<IpRange> routed_networks = {})
+      : cluster_cidr_(cluster_cidr), routed_networks_(std::move(routed_networks)) {}
 
   // Replaces the ports of a Service. Those that the maps can serve are removed from `ports`.
   void take(const std::string& service, std::vector<ServicePort>& ports);
@@ -36,6 +37,7 @@ class ServiceMaps {
   void add_endpoint_maps(netlink::FilterChanges& out, std::size_t total);
 
   IpRange cluster_cidr_;
+  std::vector<IpRange> routed_networks_;
   // A frontend is its key in the kernel. Two Services can have the same one while a deletion is in transit.
   std::map<std::pair<std::string, std::string>, Targets> wanted_;  // by frontend and Service
   std::map<std::string, std::vector<std::string>> frontends_;      // by Service

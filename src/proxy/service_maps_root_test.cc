@@ -28,6 +28,8 @@ TEST_CASE("maps balance, masquerade and refuse in both families", "[proxy][root]
   node.service("web", "{clusterIP: '" + ip + "', ports: [{port: 80}]}");
   node.service("large", "{clusterIP: '" + ip + "0', ports: [{port: 80}]}");
   set_pods("web", 1);
+  const bool is_routed = GENERATE(false, true);
+  if (is_routed) node.routed = ip_ranges("192.168.77.0/24,fd77::/64");
   node.make();
   const auto call = [&] { return call_tcp(ip, 80); };
   const auto from_outside = [&] { return in(node.outside, call); };
@@ -35,8 +37,8 @@ TEST_CASE("maps balance, masquerade and refuse in both families", "[proxy][root]
     REQUIRE((co_await node.proxy->start()).ok());
     CHECK(output_of("iptables-save; ip6tables-save").find("ns/web") == std::string::npos);
     const std::string masqueraded = "one " + pods + "1";
-    CHECK(co_await node.soon(from_outside, masqueraded) == masqueraded);
-    CHECK(in(node.pod1, call) == masqueraded);
+    CHECK(co_await node.soon([&] { return in(node.pod1, call); }, masqueraded) == masqueraded);
+    CHECK((from_outside() == masqueraded) == is_routed);
     CHECK(in(node.pod2, call) == "one " + pods + "12");
     set_pods("large", 200);
     set_pods("web", 2);

@@ -6,8 +6,8 @@ from machine import Machine
 CLIENT = {"terminationGracePeriodSeconds": 1, "containers": [{"name": "main", "image": IMAGE, "command": ["sleep", "10000"]}]}
 REQUEST = r"(printf 'GET /release/sha256sums HTTP/1.0\r\n\r\n'; sleep 3) | nc -w 20 10.0.2.100 80"
 OUTSIDE = f'kubectl exec client -- sh -c "{REQUEST}" | grep mk-linux-amd64.debug'
-# A manager that takes an interface gives it an address of its own, or takes it off the bridge.
-UNTOUCHED = "! ip -o -4 address | grep -E ' (mk|vethmk).* 169.254' && ! ip -o link | grep vethmk | grep -v 'master mk0'"
+# A manager that takes an interface gives it an address of its own, or sets it down.
+UNTOUCHED = "! ip -o -4 address | grep -E ' (mk|vethmk).* 169.254' && ! ip -o link | grep vethmk | grep -v ',UP'"
 NETWORK_FINDINGS = "mk doctor --network | grep -A2 -E 'Unreachable|NotChecked'"
 HAND_WRITTEN = """flush ruleset
 table inet filter {

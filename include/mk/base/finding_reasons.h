@@ -141,6 +141,8 @@ inline constexpr FindingReasonRow kFindingReasons[] = {
      "a rootless node [cannot have a port of the host](installation.md#pods-without-root)"},
     {"HostListenerHidden", Severity::kWarning,
      "a Service [takes the connections](network.md#limiting-the-addresses) of a program on a node"},
+    {"PortBlocked", Severity::kNote,
+     "the firewall of a node [blocks a published port](network.md#firewalls-and-network-managers)"},
     {"AddressNotPublished", Severity::kWarning,
      "[`publish-addresses`](network.md#limiting-the-addresses) names an interface that has no address, or "
      "excludes an address of the node that a Service or a `hostPort` uses"},

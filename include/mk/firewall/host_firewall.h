@@ -22,12 +22,15 @@ struct ForeignChain {
   netlink::FilterHook hook = netlink::FilterHook::kForward;
   bool denies_by_default = false;  // otherwise only some of its rules deny
   bool precedes_mk = true;         // false: mk's rules accept the packets of pods before this chain sees them
-  bool names_pod_bridge = false;   // its table has a rule for mk's bridge
+  bool names_pod_links = false;    // its table has a rule for the links of pods
+  bool names_pod_bridge = false;   // its table has a rule for the bridge of earlier releases
 };
 
 struct HostFirewall {
   std::vector<ForeignChain> chains;  // the input, forward and output chains that can deny a packet
   std::uint64_t fingerprint = 0;     // changes with the rules of other programs, but not with those of mk
+
+  bool denies_connections() const;  // by default; a forwarding policy such as Docker's does not
 };
 
 // `saved` is the family's output of iptables-save. Blocking.
@@ -35,12 +38,13 @@ HostFirewall read_host_firewall(IpFamily family, std::string_view saved);
 
 // What a chain may have denied.
 struct Traffic {
-  enum class Kind : std::uint8_t { kForwardedFromPods, kFromPodsToNode, kTunnel, kRoutedFromNode };
+  enum class Kind : std::uint8_t { kForwardedFromPods, kFromPodsToNode, kTunnel, kRoutedFromNode, kToPort };
 
   Kind kind = Kind::kForwardedFromPods;
   IpFamily family = IpFamily::kV4;
   std::string source = {};  // the other node's address for kTunnel, and its pod CIDR for kRoutedFromNode
-  int udp_port = 0;         // for kTunnel
+  int port = 0;             // for kTunnel and kToPort
+  std::string protocol = "udp";
 };
 
 struct Diagnosis {

@@ -24,6 +24,10 @@ Result<IptablesFeatures> find_iptables(IpFamily family);
 // From the output of `iptables --version`. An unknown version has all features.
 IptablesFeatures features_of_version(std::string_view version);
 
+// These two write a rule into a chain that nothing leads to, and remove it.
+bool has_rpfilter(IpFamily family);
+bool has_gate(IpFamily family);  // the target TEE, and the table "security"
+
 // The output of iptables-save, for one table or for all.
 Result<std::string> save_rules(IpFamily family, std::string_view table = "");
 // Runs `iptables-restore --noflush`, which is atomic for each table.
@@ -34,6 +38,8 @@ struct SavedRule {
   std::string_view table, chain;
   std::string_view text;    // what follows the chain's name
   std::string_view target;  // the argument of -j or -g
+
+  bool denies_all() const { return text == "-j DROP" || text.starts_with("-j REJECT"); }
 };
 void for_each_rule(std::string_view saved, const std::function<void(const SavedRule&)>& visit);
 

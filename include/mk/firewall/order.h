@@ -20,8 +20,10 @@ inline constexpr int kServiceSnatPriority = 99;  // sets the mark that iptables 
 
 // The bit of the packet mark that requests masquerading. It is the one that kube-proxy uses.
 inline constexpr std::uint32_t kMasqueradeMark = 0x4000;
+// The bits of a connection's first packet that comes from outside, and that waits for the gate (edge.h).
+inline constexpr std::uint32_t kOutsideMark = 0x1000, kHeldMark = 0x800;
 
-enum class Owner : std::uint8_t { kServices, kPods, kHostPorts };
+enum class Owner : std::uint8_t { kServices, kPods, kHostPorts, kGate };
 
 // Restores `chains`, and adds the owner's missing jumps at their places. Blocking.
 Result<void> put_rules(IpFamily family, const std::string& chains, Owner owner);

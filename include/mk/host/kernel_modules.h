@@ -5,7 +5,7 @@
 namespace mk::host {
 
 // Asks for every part of the kernel that containers, the pod network and its rules need, with modprobe: what
-// is a module on one machine is built in on another, and br_netfilter is loaded by nobody else. Whether a
+// is a module on one machine is built in on another. Whether a
 // part is there is for its first use to tell, never for a list of modules. Blocking.
 void load_kernel_modules();
 // One that only some need. Blocking.

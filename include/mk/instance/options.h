@@ -132,6 +132,7 @@ struct Options {
   int heartbeat_seconds = 10;
   int shutdown_seconds = 80;                   // service managers kill what is left after 90
   std::string gateway = "auto";                // or "full", "relay", "off"
+  std::vector<std::string> routed_networks;    // ranges and addresses that may route to pods and Services
   std::vector<std::string> publish_addresses;  // addresses, ranges and interfaces; empty: all
   bool disable_network_policy = false;
   std::vector<std::string> kube_proxy_arg;  // "metrics-bind-address=0.0.0.0": Kubernetes' kube-proxy flags

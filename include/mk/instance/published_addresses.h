@@ -23,4 +23,7 @@ struct PublishedAddresses {
 PublishedAddresses published_addresses(const std::vector<std::string>& entries,
                                        const std::vector<netlink::Device>& devices);
 
+// The setting routed-networks, whose entries are addresses and ranges.
+Result<std::vector<IpRange>> routed_networks(const std::vector<std::string>& entries);
+
 }  // namespace mk::instance

@@ -49,10 +49,11 @@ struct KubeletOptions {
       identity;             // serving certificate, and the CA that signs the API server's client certificate
   std::string version;      // "v1.37.3+mk.1"
   std::string pod_network;  // kHostGateway, kWireGuard, or "": VXLAN to all other nodes
-  bool uses_external_ips = false;   // --flannel-external-ip
-  bool has_foreign_proxy = false;   // another program implements Services
-  bool share_images = false;        // with other nodes, in both directions
-  pki::KeyPair client_certificate;  // this node's, for that
+  bool uses_external_ips = false;        // --flannel-external-ip
+  bool has_foreign_proxy = false;        // another program implements Services
+  std::vector<IpRange> routed_networks;  // may route to pods and Services
+  bool share_images = false;             // with other nodes, in both directions
+  pki::KeyPair client_certificate;       // this node's, for that
   // The URLs of the API servers, the one in use first. Without this function the node runs no pushed image.
   std::function<std::vector<std::string>()> server_urls;
   bool always_pulls_images = false;  // the servers have enabled the admission plugin AlwaysPullImages

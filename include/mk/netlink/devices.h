@@ -20,7 +20,11 @@ struct Device {
   std::vector<DeviceAddress> addresses;
 };
 
-// The network devices of this thread's network namespace.
+// The name of each pod's link is this prefix and hexadecimal digits.
+inline constexpr const char* kPodLinkPrefix = "vethmk";
+
+// The network devices of this thread's network namespace. The links of pods are left out, because they only
+// repeat an address of the node.
 std::vector<Device> network_devices();
 
 // Which of them has the address; empty: none.

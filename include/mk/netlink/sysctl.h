@@ -4,6 +4,7 @@
 #include <optional>
 #include <string>
 
+#include "mk/base/ip.h"
 #include "mk/base/result.h"
 
 // Kernel settings, named by their path below /proc/sys: "net/ipv4/ip_forward". Blocking.
@@ -14,6 +15,12 @@ std::optional<std::string> read_sysctl(const std::string& name);
 Result<void> write_sysctl(const std::string& name, const std::string& value);
 // For a setting of the host. The first change is recorded, so that `mk cleanup` can undo it.
 Result<void> change_host_sysctl(const std::string& name, const std::string& value);
+
+// The kernel forwards with any value but 0, and other programs write 1. So mk's own value shows that no other
+// program has asked for forwarding, even after a restart of mk.
+inline constexpr const char* kOwnForwarding = "2";
+const char* forwarding_sysctl(IpFamily family);
+bool others_forward(IpFamily family);
 
 struct SysctlChange {
   std::string original, written;

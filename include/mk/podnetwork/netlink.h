@@ -19,7 +19,7 @@ struct LinkInfo {
   std::string mac;  // "aa:bb:..."
   std::string name = {};
   int master = 0;  // the index of its bridge
-  bool is_up = false;
+  bool is_up = false, is_bridge = false;
 };
 struct RouteInfo {
   IpRange destination;
@@ -29,6 +29,16 @@ struct RouteInfo {
 struct NeighborInfo {
   std::string mac;
   IpAddress address;
+};
+
+std::string mac_bytes(const std::string& mac);  // of "aa:bb:..."
+
+// An empty network namespace, which lasts while its descriptor is open.
+struct NetworkNamespace {
+  static Result<NetworkNamespace> create();
+  std::string path() const { return "/proc/thread-self/fd/" + std::to_string(descriptor.get()); }
+
+  UniqueFd descriptor;
 };
 
 // Runs `work` on this thread in another network namespace.
@@ -44,7 +54,6 @@ class Netlink : netlink::NetlinkSocket {
 
   std::optional<LinkInfo> link(const std::string& name);
   std::vector<LinkInfo> links();
-  Result<void> add_bridge(const std::string& name, int mtu);
   Result<void> put_wireguard(const std::string& name, int mtu);  // one that is there gets the MTU
   struct Vxlan {
     std::string name, mac, device;
@@ -52,13 +61,17 @@ class Netlink : netlink::NetlinkSocket {
     int vni = 1, port = 8472, mtu = 1450;
   };
   Result<void> add_vxlan(const Vxlan& vxlan);
-  // The peer appears as `peer` in the namespace `peer_namespace`.
-  // With the index of a `bridge`, the link is up and a port of it from the start.
-  Result<void> add_veth(const std::string& name, const std::string& peer, int peer_namespace, int mtu,
-                        int bridge = 0);
-  Result<void> set_up(int index);
-  Result<void> set_mac(int index, const std::string& mac);
-  Result<void> join_bridge(int index, int bridge);  // and lets a pod reach itself through a service (hairpin)
+  struct Veth {
+    std::string name, peer;
+    int peer_namespace = -1;  // a descriptor; -1: this namespace
+    int mtu = 1500;
+    std::string mac = {}, peer_mac = {};  // "": a random one
+  };
+  Result<void> add_veth(const Veth& veth);
+  Result<void> set_up(int index, bool is_up = true);
+  Result<void> set_no_arp(int index);  // the device sends each frame to its own hardware address
+  Result<void> set_name_and_mac(int index, const std::string& name,
+                                const std::string& mac);  // while it is down
   Result<void> delete_link(const std::string& name);
   // In use at once, without a look whether somebody else has it. `apart`: there is no route to its range.
   Result<void> add_address(int index, const IpRange& address, bool apart = false);
@@ -70,14 +83,21 @@ class Netlink : netlink::NetlinkSocket {
   // Through a neighbour on the same network, marked as ours: the device is not, and keeps it when we go. An
   // error: there is no such neighbour.
   Result<void> put_neighbor_route(const IpRange& destination, const IpAddress& via, int index);
+  // The kernel adds this route for a new IPv6 address too, but only some time later.
+  Result<void> put_local_route(const IpAddress& address, int index);
   // Packets from `source` go through `via`, whatever the main table says.
   Result<void> put_source_route(const IpAddress& source, const IpAddress& via, int index);
+  // This machine's own lookups for a packet with that mark find this device, whatever the main table says.
+  Result<void> put_marked_route(IpFamily family, std::uint32_t mark, std::uint32_t mask, int index);
+  void delete_marked_route(IpFamily family, std::uint32_t mark,
+                           std::uint32_t mask);  // if the kernel can have one
   Result<void> delete_route(const IpRange& destination, int index, int metric = 0);
   Result<void> put_neighbor(int index, const IpAddress& address, const std::string& mac);
   Result<void> delete_neighbor(int index, const IpAddress& address);
   Result<void> put_forward(int index, const std::string& mac,
                            const IpAddress& host);  // frames for mac go to host
   Result<void> delete_forward(int index, const std::string& mac, const IpAddress& host);
+  std::vector<RouteInfo> all_routes(IpFamily family);
   std::vector<RouteInfo> routes(IpFamily family, int index);
   std::vector<RouteInfo> neighbor_routes(IpFamily family);  // on any device
   std::vector<NeighborInfo> neighbors(IpFamily family, int index);
@@ -88,8 +108,7 @@ class Netlink : netlink::NetlinkSocket {
   explicit Netlink(netlink::NetlinkSocket socket) : NetlinkSocket(std::move(socket)) {}
   Result<void> add_route(const IpRange& destination, const std::optional<IpAddress>& via, int index,
                          int protocol, bool onlink, int metric = 0, int table = 0);
-  std::vector<RouteInfo> all_routes(IpFamily family);
-  Result<void> add_simple(const std::string& kind, const std::string& name, int mtu, int flags);
+  Result<void> set_flag(int index, unsigned flag, bool is_set);
   Result<void> add_link(Message& message, const std::string& kind, const std::string& name, int harmless = 0);
   Result<void> neighbor(int type, int flags, int index, int family, const IpAddress& address,
                         const std::string& mac, const std::string& what);

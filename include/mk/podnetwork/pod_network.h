@@ -35,20 +35,6 @@ enum class Encryption {
   kRequired,  // nothing else is sent to other nodes, or taken from them
 };
 
-// What the pod network of this node looks like; known once the node has its pod CIDR.
-struct PodNetworkConfig {
-  // One of each family: "10.42.1.0/24"; "10.42.0.0/16"; "10.43.0.0/16". Pods have addresses in the order of
-  // `pods`.
-  std::vector<IpRange> pods, cluster, services;
-  std::vector<IpAddress> nodes;  // this node's; that of the first family is the VXLAN's outer one
-  int mtu = 0;                   // 0: the interface's, less what VXLAN or WireGuard needs
-  bool direct = false;           // nodes on this one's own network are sent to without VXLAN
-  Encryption encryption = Encryption::kOff;
-  std::vector<std::string> reserved_ips;  // kept for the sandboxes that prefer them
-  bool relays = false;                    // this node may forward encrypted traffic between two others
-  bool has_foreign_proxy = false;         // another program implements Services
-};
-
 // Another node, as this one's network needs to know it. vtep_mac and what follows come from its annotations.
 struct PeerNode {
   std::string name;
@@ -62,6 +48,27 @@ struct PeerNode {
   bool prefers_external = false;    // `external` is tried before `nodes`
   bool is_relay = false;            // it forwards between nodes that cannot reach each other
   bool operator==(const PeerNode&) const = default;
+};
+
+// What the pod network of this node looks like; known once the node has its pod CIDR.
+struct PodNetworkConfig {
+  // One of each family: "10.42.1.0/24"; "10.42.0.0/16"; "10.43.0.0/16". Pods have addresses in the order of
+  // `pods`.
+  std::vector<IpRange> pods, cluster, services;
+  std::vector<IpAddress> nodes;  // this node's; that of the first family is the VXLAN's outer one
+  int mtu = 0;                   // 0: the interface's, less what VXLAN or WireGuard needs
+  bool direct = false;           // nodes on this one's own network are sent to without VXLAN
+  Encryption encryption = Encryption::kOff;
+  std::vector<std::string> reserved_ips;  // kept for the sandboxes that prefer them
+  bool relays = false;                    // this node may forward encrypted traffic between two others
+  bool has_foreign_proxy = false;         // another program implements Services
+  std::vector<IpRange> routed_networks;   // may route to pods and Services
+  std::vector<PeerNode> peers;            // stay admitted through a restart, until set_peers() follows
+};
+
+enum class MendDepth {
+  kGlance,  // Only the rules, and only if they have changed and reading them is cheap.
+  kWhole,
 };
 
 // The pods of this node that install CNI plugins (added_plugins.h).
@@ -83,14 +90,14 @@ struct AddedPlugins {
   bool limits_bandwidth = false;
 };
 
-// Bridge, veth pairs and host-local addresses of this node's pods; to the others VXLAN (port 8472, VNI 1) or
+// Routed veth pairs and host-local addresses of this node's pods; to the others VXLAN (port 8472, VNI 1) or
 // WireGuard (port 51820, between addresses of IPv6 51821). Or what CNI plugins make.
 class PodNetwork {
  public:
   virtual ~PodNetwork() = default;
   // From now on `changed` hears of each change of ready() and missing() that comes by itself.
   virtual void start(rt::Group& /*group*/, std::function<void()> /*changed*/) {}
-  // Makes the bridge and the VXLAN device, or adopts them; may be called again with the same config.
+  // Makes the rules and the devices, or adopts them; may be called again with the same config.
   virtual rt::Task<Result<void>> configure(PodNetworkConfig config) = 0;
   virtual bool ready() const = 0;
   // Why it is not ready.
@@ -108,12 +115,12 @@ class PodNetwork {
   virtual void set_installers(PluginInstallers /*installers*/) {}
   virtual AddedPlugins added_plugins() const { return {}; }
   // Makes again what others removed of devices, routes and rules since; cheap when nothing is missing.
-  virtual rt::Task<Result<void>> mend() { co_return ok(); }
+  virtual rt::Task<Result<void>> mend(MendDepth /*depth*/) { co_return ok(); }
   // Counts the calls of mend() that repaired the network or found a change in the host's firewall.
   virtual std::uint64_t disturbances() const { return 0; }
   // Sends probes from the position of a pod.
   virtual rt::Task<NetworkVerdict> check(NetworkCheckTargets /*targets*/) { co_return NetworkVerdict(); }
-  // Removes bridge, VXLAN and rules (mk's end on this node, not a restart).
+  // Removes devices and rules (mk's end on this node, not a restart).
   virtual rt::Task<Result<void>> tear_down() = 0;
 };
 

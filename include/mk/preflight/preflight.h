@@ -16,6 +16,9 @@ namespace mk::preflight {
 // `settings`: whether a start would accept the options.
 int check(instance::Options options, bool is_json, Result<void> settings);
 
+// `mk check --upgrade`, which the install script runs before it replaces anything.
+int check_upgrade(const instance::Options& options, bool is_json);
+
 // What `mk check` says of one thing. Unlike a Finding, it may be good news.
 struct CheckResult {
   enum class Mark { kOk, kNote, kMissing };  // a note: mk runs, with the limits that the text tells
@@ -35,7 +38,7 @@ class CheckReport {
 
   void add(const CheckResults& findings);
   bool is_complete() const { return is_complete_; }  // nothing is missing so far
-  void finish();
+  void finish(const char* action = "run mk");
 
  private:
   const bool is_json_;

@@ -71,6 +71,7 @@ struct ProxyOptions {
   bool gateway_on_bridge = false;       // a gateway or a relay listens at this node's bridge addresses
   // Called at the start and after each change, so that other components need no watches of their own.
   std::function<void(const api::GatewayView&)> see_gateways = [](const api::GatewayView&) {};
+  std::vector<IpRange> routed_networks;      // they reach cluster IPs as pods do
   IpSet published = IpSet::all();            // elsewhere, Services and host ports answer only the cluster
   IpSet node_port_addresses = IpSet::all();  // a part of `published`
   std::function<void(const api::Key& service, std::vector<Frontend>)> see_frontends = [](auto&&...) {};

@@ -18,6 +18,7 @@
 #include "mk/base/strings.h"
 #include "mk/base/sys.h"
 #include "mk/base/unique_fd.h"
+#include "mk/firewall/interfaces.h"
 #include "mk/netlink/devices.h"
 
 namespace mk::instance {
@@ -105,7 +106,7 @@ Addresses ipv6_addresses() {
 HostAddresses addresses(IpFamily family) {
   const DefaultRoute route = default_route(family);
   auto all = family == IpFamily::kV4 ? ipv4_addresses(route) : ipv6_addresses();
-  std::erase_if(all, [](const auto& each) { return each.interface.starts_with("mk"); });
+  std::erase_if(all, [](const auto& each) { return firewall::is_own_interface(each.interface); });
   return {std::move(all), route.interface};
 }
 

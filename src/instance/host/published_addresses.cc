@@ -32,6 +32,20 @@ Result<void> check_published_addresses(const std::vector<std::string>& entries) 
   return ok();
 }
 
+Result<std::vector<IpRange>> routed_networks(const std::vector<std::string>& entries) {
+  constexpr std::size_t kEntriesMax = 64;  // each packet from outside is compared with each
+  if (entries.size() > kEntriesMax)
+    return Error(Reason::kInvalid, "--routed-networks takes at most 64 entries");
+  std::vector<IpRange> out;
+  for (const std::string& entry : entries) {
+    const auto range = range_of_entry(entry);
+    if (!range)
+      return Error(Reason::kInvalid, "--routed-networks takes CIDRs and addresses, not \"" + entry + "\"");
+    out.push_back(range->network());
+  }
+  return out;
+}
+
 PublishedAddresses published_addresses(const std::vector<std::string>& entries,
                                        const std::vector<netlink::Device>& devices) {
   PublishedAddresses out;

@@ -25,7 +25,8 @@ namespace mk::kubelet {
 namespace {
 
 constexpr Log kLog("kubelet");
-constexpr auto kLook = std::chrono::seconds(10);  // at what other programs may have changed
+constexpr auto kLook = std::chrono::seconds(10);   // at what other programs may have changed
+constexpr auto kGlance = std::chrono::seconds(1);  // at the rules that keep other machines out
 // An unchanged status is rarely written, because every node receives it.
 constexpr int kHeartbeatsPerStatus = 360;
 constexpr auto kUndecidedMax = std::chrono::seconds(10);
@@ -342,7 +343,7 @@ rt::Task<> NodeAgent::run_network() {
   RetriedWork work("kubelet", "PodNetworkFailed", "cannot set up the pod network");
 
   co_await nodes_.wait_synced();
-  rt::MonoTime next_look = context_.clock.mono() + kLook;
+  rt::MonoTime next_look = context_.clock.mono() + kLook, next_glance = context_.clock.mono() + kGlance;
   while (true) {
     if (std::exchange(network_dirty_, false)) {
       auto result = co_await set_up_network();
@@ -354,18 +355,23 @@ rt::Task<> NodeAgent::run_network() {
         co_await context_.clock.sleep_for(std::chrono::seconds(2));
       }
     }
-    if (!network_dirty_) co_await context_.clock.wait_until(changed_, next_look);
-    if (context_.clock.mono() < next_look) continue;
-    co_await mend_network();
-    next_look = context_.clock.mono() + kLook;
+    if (!network_dirty_) co_await context_.clock.wait_until(changed_, next_glance);
+    if (context_.clock.mono() < next_glance) continue;
+    const bool is_due = context_.clock.mono() >= next_look;
+    co_await mend_network(is_due ? MendDepth::kWhole : MendDepth::kGlance);
+    next_glance = context_.clock.mono() + kGlance;
+    if (is_due) next_look = context_.clock.mono() + kLook;
   }
 }
 
-rt::Task<> NodeAgent::mend_network() {
+rt::Task<> NodeAgent::mend_network(MendDepth depth) {
   PodNetwork& network = *context_.runtime.network;
-  const std::uint64_t before = network.disturbances();
-  network_repair_.record(co_await network.mend());
-  if (network.disturbances() != before) network_monitor_.want_check();
+  const auto mended = co_await network.mend(depth);
+  if (depth == MendDepth::kGlance) co_return;  // the next whole repair repeats what has failed
+  network_repair_.record(mended);
+  // Other components have had the time to restore their rules too.
+  if (std::exchange(disturbances_, network.disturbances()) != network.disturbances())
+    network_monitor_.want_check();
 }
 
 rt::Task<Result<void>> NodeAgent::set_up_network() {
@@ -377,7 +383,7 @@ rt::Task<Result<void>> NodeAgent::set_up_network() {
   const auto invalid = api::invalid_pod_ranges(nodes, context_.options.cluster_cidr);
   std::erase_if(nodes,
                 [&invalid](const api::Object& node) { return invalid.contains(std::string(node.name())); });
-  auto peers = make_peers(nodes, context_.options.node_name);
+  auto peers = make_peers(nodes, context_.options.node_name, wanted == podnetwork::kNetworkPlugins);
   const Encryption encryption = encryption_among(peers, wanted);
   if (pods != configured_ || encryption != encryption_) {
     PodNetworkConfig config;
@@ -391,6 +397,8 @@ rt::Task<Result<void>> NodeAgent::set_up_network() {
       if (const auto address = IpAddress::parse(text)) config.nodes.push_back(*address);
     config.relays = context_.options.uses_external_ips && context_.options.on_server;
     config.has_foreign_proxy = context_.options.has_foreign_proxy;
+    config.routed_networks = context_.options.routed_networks;
+    config.peers = peers;
     auto configured = co_await network.configure(std::move(config));
     if (!configured.ok()) co_return configured;
     configured_ = pods;

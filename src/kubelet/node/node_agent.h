@@ -50,7 +50,7 @@ class NodeAgent {
   rt::Task<> run_network();
   rt::Task<Result<void>> set_up_network();
   rt::Task<Result<void>> publish_network();
-  rt::Task<> mend_network();
+  rt::Task<> mend_network(MendDepth depth);
 
   Context& context_;
   std::function<void()> news_for_pods_;
@@ -62,6 +62,7 @@ class NodeAgent {
   rt::Event changed_, status_wanted_;
   rt::MonoTime written_at_, undecided_until_;
   std::optional<rt::MonoTime> register_at_;  // set while the Node is deleted
+  std::uint64_t disturbances_ = 0;           // of the pod network, at its last repair
   std::vector<IpRange> configured_;          // of the pod network
   Encryption encryption_ = Encryption::kOff;
   std::string network_failure_, trial_failure_;

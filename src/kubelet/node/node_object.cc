@@ -363,7 +363,8 @@ bool prefers_external(const api::Object& node, const std::vector<std::string>& o
 
 }  // namespace
 
-std::vector<PeerNode> make_peers(const std::vector<api::Object>& nodes, const std::string& own_name) {
+std::vector<PeerNode> make_peers(const std::vector<api::Object>& nodes, const std::string& own_name,
+                                 bool has_plugins) {
   std::vector<PeerNode> out;
   const std::string_view relay = relay_among(nodes);
   std::vector<std::string> own_external;
@@ -387,7 +388,7 @@ std::vector<PeerNode> make_peers(const std::vector<api::Object>& nodes, const st
     peer.external = machine_addresses(node, "ExternalIP");
     peer.prefers_external = prefers_external(node, own_external);
     peer.is_relay = node.name() == relay;
-    const bool known = !peer.vtep_mac.empty() || !peer.public_key.empty();
+    const bool known = has_plugins || !peer.vtep_mac.empty() || !peer.public_key.empty();
     peer.vtep_mac = parse_vtep_mac(peer.vtep_mac);
     if (!peer.pods.empty() && known && !peer.nodes.empty()) out.push_back(std::move(peer));
   }

@@ -63,6 +63,8 @@ std::vector<ImagePeer> nodes_with_image(const std::vector<api::Object>& nodes, c
                                         const std::vector<std::string>& names);
 
 // The other nodes whose pods can be reached.
-std::vector<PeerNode> make_peers(const std::vector<api::Object>& nodes, const std::string& own_name);
+// With CNI plugins, a node is a peer without having announced a tunnel.
+std::vector<PeerNode> make_peers(const std::vector<api::Object>& nodes, const std::string& own_name,
+                                 bool has_plugins = false);
 
 }  // namespace mk::kubelet

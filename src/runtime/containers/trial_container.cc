@@ -74,7 +74,7 @@ rt::Task<Result<std::vector<std::string>>> TrialContainer::LooseCable::attach(st
     if (!target) return sys_error("open", path);
     MK_ASSIGN(Netlink host, Netlink::open());
     MK_TRY(host.delete_link(kCable));
-    MK_TRY(host.add_veth(kCable, "eth0", target.get(), kMtu));
+    MK_TRY(host.add_veth({kCable, "eth0", target.get(), kMtu}));
     return std::vector<std::string>{"none"};
   };
   co_return co_await pool_.run(std::move(work));

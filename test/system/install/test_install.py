@@ -124,7 +124,10 @@ class Exemptions(Release):
 
     def test_a_zone_that_the_operator_has_chosen_stays(self):
         self.write("/etc/firewalld/zones/trusted.xml", '<zone>\n  <interface name="mk0"/>\n</zone>\n')
+        self.assertNotIn("interfaces in firewalld", self.install().stdout)
         self.assertNotIn("firewalld", self.install().stdout)
+        self.assertEqual(self.read("/etc/firewalld/zones/trusted.xml"),
+                         '<zone>\n  <interface name="vethmk+"/><interface name="mk0"/>\n</zone>\n')
 
 
 class Install(Release):

@@ -23,6 +23,7 @@ DEBIAN = {
     "ctr": "containerd",
     "etcd": "etcd-server",
     "etcdctl": "etcd-client",
+    "firewalld": "firewalld",
     "lego": "lego",
     "named": "bind9",
     "pebble": "pebble",
@@ -31,6 +32,7 @@ DEBIAN = {
     "sshd": "openssh-server",
     "skopeo": "skopeo",
     "podman": "podman",
+    "ufw": "ufw",
 }
 CONDA_FORGE = {
     "coredns": "coredns=1.8.4",

@@ -104,12 +104,13 @@ def network_problem(site):
         return f"{twice} have two holders"
     for node in site.nodes:
         own = ranges[node.name]
-        addresses = {each for each in node.addresses() if each[0].startswith("mk")}
-        if addresses != {("mk0", f"{own[1]}/24"), ("mkvx.1", f"{own[0]}/32")}:
+        addresses = {each for each in node.addresses() if each[0].startswith(("mk", "vethmk-"))}
+        if addresses - {("mkvx.1", f"{own[0]}/32")} != {("vethmk-node", f"{own[1]}/32")}:
             return f"{node} has the range {own}, and the addresses {sorted(addresses)}"
-        routes = {(each["dev"], each["dst"]) for each in node.ip("route") if each["dst"] not in ("default", "10.99.0.0/24")}
-        wanted = {("mk0" if each == own else "eth0" if {own, each} <= direct else "mkvx.1", str(each))
-                  for each in ranges.values()} | {("mk0", "10.43.0.0/16")}
+        routes = {(each["dev"], each["dst"]) for each in node.ip("route") if each["dst"] not in ("default", "10.99.0.0/24")
+                  and not (each["dev"].startswith("vethmk") and each["dst"] in map(str, own))}
+        wanted = {("vethmk-node" if each == own else "eth0" if {own, each} <= direct else "mkvx.1", str(each))
+                  for each in ranges.values()} | {("vethmk-node", "10.43.0.0/16")}
         if routes != wanted:
             return f"the routes of {node} differ in {sorted(routes ^ wanted)}"
     return ""

@@ -89,11 +89,12 @@ class Installer(OnPlugins):
         self.assertEqual(get(cluster.host, 8080), "early")
         links = cluster.host.run("ip", "-o", "link").stdout
         self.assertIn("cni0", links)
-        self.assertNotIn("mk0", links)
+        self.assertNotIn("vethmk", links)
         self.assertNotIn("mkvx", links)
         rules = cluster.host.run("iptables-save").stdout
         for chain in ("MK-HOSTPORTS", "MK-POSTROUTING", "MK-FORWARD"):  # of mk's own pod network
-            self.assertNotIn(f":{chain} ", rules)
+            self.assertNotIn(f"-A {chain} ", rules)
+        self.assertIn("-A MK-EDGE -d 10.43.0.0/16 -j DROP", rules)
 
         self.installer_sees_the_node()
 
@@ -142,7 +143,7 @@ class Change(OnPlugins):
         eventually(lambda: get(cluster.host, 8080) == "web", 30, "the host port after somebody removed its rule")
 
         self.restart()
-        eventually(lambda: "mk0" in self.links(), 60, "mk's own bridge")
+        eventually(lambda: "vethmk-node" in self.links(), 60, "mk's own pod network")
         eventually(lambda: get(cluster.host, 8080) == "web", 60, "the host port of mk's own network")
         self.until_ready("web")
         self.assertNotIn("cni0", self.links())

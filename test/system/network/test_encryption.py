@@ -225,7 +225,7 @@ class NoEncryption(unittest.TestCase):
         self.assertRegex(ready()["message"], why)
         self.assertRegex(tail(cluster.log), why)
         self.assertNotIn("mkvx.1", cluster.host.run("ip", "link").stdout)
-        self.assertIn("dev mk0", cluster.host.run("ip", "route", "get", "10.42.200.2").stdout)  # and not to the router
+        self.assertIn("dev vethmk-node", cluster.host.run("ip", "route", "get", "10.42.200.2").stdout)  # and not to the router
         checked = cluster.host.run(fixture.lab.mk, "check", "--data-dir", cluster.data + "2", "--root-cgroup",
                                    cluster.host.cgroup, *FLAG, check=False)
         self.assertRegex(checked.stdout, "MISSING +pod network +" + why)

@@ -251,8 +251,8 @@ class DualStack(Nodes):
     def test_the_machine_still_listens_to_its_routers(self):
         settings = "/proc/sys/net/ipv6/conf/"
         said = self.cluster.host.run("cat", *(settings + each for each in
-                                              ("all/forwarding", "eth0/accept_ra", "mk0/accept_ra"))).stdout
-        self.assertEqual(said.split(), ["1", "2", "0"])
+                                              ("all/forwarding", "eth0/accept_ra", "vethmk-node/accept_ra"))).stdout
+        self.assertEqual(said.split(), ["2", "2", "0"])
 
     def test_the_tools_for_machines_and_clusters_know_ipv6(self):
         words = [fixture.lab.mk, "check", "--data-dir", self.agent.host.folder + "/check", "--root-cgroup",

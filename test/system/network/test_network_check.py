@@ -37,7 +37,7 @@ class TwoNodes(unittest.TestCase):
     def test_a_healthy_node_says_what_it_reached_and_leaves_no_link(self):
         self.assertEqual(condition(self.cluster)["message"], "a pod reached another pod, cluster DNS, "
                          f"the Service kubernetes, node {self.agent.host.name}, also with full-size packets")
-        self.assertNotIn("vethmk", self.agent.host.run("ip", "link").stdout)
+        self.assertNotRegex(self.agent.host.run("ip", "link").stdout, r"vethmk\w")
         said = self.cluster.host.run(fixture.lab.mk, "doctor", "--kubeconfig", self.cluster.kubeconfig).stdout
         self.assertIn("the last network check of 2 nodes\nnot checked: connections to and from outside the cluster", said)
 
@@ -83,7 +83,7 @@ class TwoNodes(unittest.TestCase):
 
 
 class OneNode(unittest.TestCase):
-    def test_a_link_that_a_network_manager_detaches_returns_and_an_idle_node_sends_no_probes(self):
+    def test_a_link_that_a_network_manager_sets_down_returns_and_an_idle_node_sends_no_probes(self):
         cluster = Cluster(fixture.lab, "managed").with_clock().start().with_node()
         host = cluster.host
         self.addCleanup(host.end)
@@ -105,8 +105,8 @@ class OneNode(unittest.TestCase):
         cluster.clock.hurry(lambda: next(ticks, None) is None, 30, "40 seconds")
         self.assertEqual(next_interface_index(), before + 1, "a check has created interfaces")
 
-        link = re.search(r"vethmk\w+", host.run("ip", "link", "show", "master", "mk0").stdout).group()
-        host.run("ip", "link", "set", link, "nomaster", "down")
+        link = re.search(r"vethmk\w+", host.run("ip", "link").stdout).group()
+        host.run("ip", "link", "set", link, "down")
         url = f"http://{cluster.pod(space, 'p')['status']['podIP']}:8080/cgi-bin/who"
         cluster.clock.hurry(lambda: host.run("curl", "-sf", "-m", "1", url), 30, "the pod's answer")
         self.assertEqual(cluster.doctor("--network"), [])

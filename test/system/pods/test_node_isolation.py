@@ -157,7 +157,7 @@ class StrictHosts(PodsOnSharedCluster):
     def test_traffic_flows_and_the_hosts_reverse_path_filter_stays(self):
         server, agent = self.cluster.host, self.cluster.join("far").host
         self.addCleanup(agent.end)
-        eventually(lambda: agent.run("ip", "link", "show", "mk0"), 30, "the agent's bridge")
+        eventually(lambda: agent.run("ip", "link", "show", "vethmk-node"), 30, "the agent's pod network")
         agent.run("sh", "-c", "for device in all eth0; do echo 1 > /proc/sys/net/ipv4/conf/$device/rp_filter; done")
         web = self.start(pod("web", SEES, spec={"nodeName": agent.name}))["status"]["podIP"]
         client = self.start(pod("client", spec={"nodeName": server.name}))["status"]["podIP"]

@@ -12,8 +12,8 @@ import unittest
 from lab import fixture, seeds
 
 GENERATE = pathlib.Path(__file__).resolve().parents[1] / "generate.py"
-GENERATORS = ["differential", "floods", "generated", "growth", "history", "life", "node_differential", "pairs", "routing",
-              "strings"]
+GENERATORS = ["differential", "exposure", "floods", "generated", "growth", "history", "life", "node_differential", "pairs",
+              "routing", "strings"]
 
 
 def generate(*words):

@@ -1,4 +1,4 @@
-#include "bridge_network.h"
+#include "routed_network.h"
 
 #include <fmt/format.h>
 #include <linux/rtnetlink.h>
@@ -9,11 +9,10 @@
 
 #include "devices.h"
 #include "mk/base/files.h"
+#include "mk/base/ip_set.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
-#include "mk/firewall/host_firewall.h"
 #include "mk/firewall/iptables.h"
-#include "mk/firewall/order.h"
 #include "mk/netlink/devices.h"
 #include "mk/netlink/firewall.h"
 #include "mk/podnetwork/tunnel_address.h"
@@ -28,10 +27,9 @@ namespace {
 constexpr Log kLog("kubelet");
 constexpr int kIpv6Least = 1280;   // MTU
 constexpr int kLastResort = 4096;  // metric of a route
-constexpr int kLookEvery = 6;  // calls of mend(): a look at the rules themselves, whatever their stamp says
 
-using Plan = BridgeNetwork::Plan;
-using Ranges = BridgeNetwork::Ranges;
+using Plan = RoutedNetwork::Plan;
+using Ranges = RoutedNetwork::Ranges;
 
 Result<Plan> make_plan(const PodNetworkConfig& config) {
   Plan out;
@@ -58,72 +56,12 @@ Result<Plan> make_plan(const PodNetworkConfig& config) {
   if (out.device.empty())
     return Error(Reason::kInvalid,
                  "no interface of this node has the address " + out.outer.str() + "; set --node-ip");
-  MK_ASSIGN(const auto iptables, firewall::find_iptables(out.outer.family()));
-  out.random_fully = iptables.random_fully;
+  out.routed_networks = config.routed_networks;
   out.mac = vtep_mac_of(out.outer);
   out.relays = config.relays;
   out.mtu = config.mtu;
   out.direct = config.direct;
   out.encryption = config.encryption;
-  return out;
-}
-
-// What pods may do whatever the host's own firewall refuses: reach the world and each other, be answered, and
-// use the Services that this node itself answers, DNS and the API among them. To the network around, nothing
-// is open that was not published as a port. Where encryption is required, nobody out there can pass for a
-// pod.
-Result<void> put_pod_rules(const Plan& plan, const Ranges& ranges) {
-  const std::string cluster = ranges.cluster.network().str();
-  std::string tunnels, more;
-  if (plan.encryption != Encryption::kOff)
-    tunnels = fmt::format("-A MK-FORWARD -i {} -o {} -j ACCEPT\n", kWireGuardDevice, kBridge);
-  if (plan.encryption != Encryption::kOff && plan.relays)
-    tunnels += fmt::format("-A MK-FORWARD -i {0} -o {0} -j ACCEPT\n", kWireGuardDevice);
-  if (plan.encryption == Encryption::kRequired)
-    tunnels += fmt::format("-A MK-FORWARD -s {} -o {} -j DROP\n", cluster, kBridge);
-  else
-    tunnels += fmt::format("-A MK-FORWARD -i {} -o {} -j ACCEPT\n", kVxlan, kBridge);
-  if (plan.direct)
-    more = fmt::format("-A MK-FORWARD -i {} -s {} -o {} -j ACCEPT\n", plan.device, cluster, kBridge);
-  more += ":MK-INPUT - [0:0]\n";
-  // What ARP does for IPv4, past all rules: neighbours ask for each other's addresses.
-  if (ranges.family() == IpFamily::kV6)
-    for (const int type : {135, 136})
-      more +=
-          fmt::format("-A MK-INPUT -i {} -p ipv6-icmp -m icmp6 --icmpv6-type {} -j ACCEPT\n", kBridge, type);
-  const auto text = fmt::format(
-      R"(*nat
-:MK-POSTROUTING - [0:0]
--A MK-POSTROUTING -s {0} -d {1} -j RETURN
--A MK-POSTROUTING -s {0} -d {2} -j RETURN
--A MK-POSTROUTING -s {0} -j MASQUERADE{7}
-COMMIT
-*filter
-:MK-FORWARD - [0:0]
--A MK-FORWARD -i {4} -j ACCEPT
-{5}-A MK-FORWARD -o {4} -m conntrack --ctstate RELATED,ESTABLISHED,DNAT -j ACCEPT
-{6}-A MK-INPUT -i {4} -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT
--A MK-INPUT -i {4} -m conntrack --ctstate DNAT --ctorigdst {3} -j ACCEPT
-COMMIT
-)",
-      ranges.pods.network().str(), cluster, words_of(ranges.family()).multicast,
-      ranges.services.network().str(), kBridge, tunnels, more, plan.random_fully ? " --random-fully" : "");
-  return firewall::put_rules(ranges.family(), text, firewall::Owner::kPods);
-}
-
-struct PresentRules {
-  std::string own;
-  std::uint64_t host_firewall = 0;  // a fingerprint
-};
-
-Result<PresentRules> present_rules(const Plan& plan) {
-  PresentRules out;
-  for (const auto& ranges : plan.ranges) {
-    MK_ASSIGN(const std::string saved, firewall::save_rules(ranges.family()));
-    for (const auto owner : {firewall::Owner::kPods, firewall::Owner::kHostPorts})
-      out.own += firewall::own_rules(saved, owner);
-    out.host_firewall += firewall::read_host_firewall(ranges.family(), saved).fingerprint;
-  }
   return out;
 }
 
@@ -144,13 +82,10 @@ Result<void> put_vxlan(Netlink& netlink, Plan& plan) {
   vxlan.mac = plan.mac;
   vxlan.device = plan.device;
   vxlan.local = plan.outer;
-  vxlan.mtu = plan.mtu;
+  vxlan.mtu = plan.tunnel_mtu;
   auto added = netlink.add_vxlan(vxlan);
   plan.has_vxlan = added.ok() || !plan.direct || !added.error().is(Reason::kNotFound);
-  if (!plan.has_vxlan) return ok();
-  MK_TRY(std::move(added));
-  MK_TRY(start_tunnel(netlink, kVxlan, plan.pods()));
-  return ok();
+  return plan.has_vxlan ? std::move(added) : ok();
 }
 
 // Of the underlying packets. As k3s does, with WireGuard there is some to spare: many a router's line has
@@ -170,7 +105,8 @@ Result<void> put_encryption(Netlink& netlink, Plan& plan, const std::string& key
   return ok();
 }
 
-// Of the bridge.
+// Of the node's own link, where nobody answers. Without a default route, the host would refuse to send to a
+// ClusterIP before any rule could redirect it. With one, it would send the rest to the router, as it is.
 std::vector<IpRange> own_routes(const Plan& plan) {
   auto out = plan.pods();
   for (const auto& ranges : plan.ranges) {
@@ -180,33 +116,18 @@ std::vector<IpRange> own_routes(const Plan& plan) {
   return out;
 }
 
-Result<void> put_bridge(Netlink& netlink, const Plan& plan) {
-  MK_TRY(netlink.add_bridge(kBridge, plan.mtu));
-  const auto bridge = netlink.link(kBridge);
-  if (!bridge) return Error(Reason::kInternalError, "the bridge has vanished");
-  // One that nobody has set changes as pods come and go, and all others would send to the old one for half a
-  // minute.
-  MK_TRY(netlink.set_mac(bridge->index, bridge->mac));
-  if (plan.has_ipv6()) allow_ipv6(kBridge, true);
-  MK_TRY(netlink.set_up(bridge->index));
-  std::vector<IpRange> gateways;
-  for (const IpRange& pods : plan.pods()) gateways.push_back({pods.at(1), pods.prefix});
-  MK_TRY(netlink.set_addresses(bridge->index, gateways));
+Result<void> put_own_routes(Netlink& netlink, const Plan& plan, const std::vector<firewall::Edge>& edges) {
+  MK_ASSIGN(const int device, put_node_link(netlink, edges));
   const auto wanted = own_routes(plan);
   for (const auto family : {IpFamily::kV4, IpFamily::kV6})
-    for (const auto& route : netlink.routes(family, bridge->index))
+    for (const auto& route : netlink.routes(family, device))
       if (route.protocol == RTPROT_STATIC && std::ranges::none_of(wanted, [&route](const IpRange& each) {
             return each.network() == route.destination;
           }))
-        MK_TRY(netlink.delete_route(route.destination, bridge->index));
-  for (const auto& ranges : plan.ranges) {
-    // A host without a default route would refuse to send to a ClusterIP before any rule could redirect it.
-    MK_TRY(netlink.put_route(ranges.services, std::nullopt, bridge->index));
-    // What no tunnel leads to would go to the router, as it is.
-    if (plan.encryption == Encryption::kOff)
-      MK_TRY(netlink.delete_route(ranges.cluster, bridge->index, kLastResort));
-    else
-      MK_TRY(netlink.put_route(ranges.cluster, std::nullopt, bridge->index, kLastResort));
+        MK_TRY(netlink.delete_route(route.destination, device));
+  for (const IpRange& range : wanted) {
+    const bool is_services = range == of_family(plan.ranges, range.family())->services;
+    MK_TRY(netlink.put_route(range, std::nullopt, device, is_services ? 0 : kLastResort));
   }
   return ok();
 }
@@ -256,7 +177,8 @@ Result<void> put_routes(Netlink& netlink, int device, const Plan& plan, const st
   return ok();
 }
 
-// Makes the kernel's tables of the VXLAN device hold these peers and no others.
+// Makes the kernel's tables of the VXLAN device hold these peers and no others. A device that is down has no
+// socket.
 Result<void> put_peers(const Plan& plan, const std::vector<PeerNode>& peers) {
   MK_ASSIGN(Netlink netlink, Netlink::open());
   if (!plan.has_vxlan) {
@@ -265,6 +187,7 @@ Result<void> put_peers(const Plan& plan, const std::vector<PeerNode>& peers) {
   }
   const auto device = netlink.link(kVxlan);
   if (!device) return Error(Reason::kServiceUnavailable, "the pod network is not configured");
+  if (!peers.empty()) MK_TRY(start_tunnel(netlink, kVxlan, plan.pods()));
   std::set<std::pair<std::string, IpAddress>> hosts;
   for (const auto& peer : peers)
     hosts.emplace(peer.vtep_mac, tunnel_addresses(peer, plan.outer.family()).front());
@@ -274,7 +197,36 @@ Result<void> put_peers(const Plan& plan, const std::vector<PeerNode>& peers) {
   for (const auto& [mac, host] : hosts) MK_TRY(netlink.put_forward(device->index, mac, host));
   for (const auto& ranges : plan.ranges)
     MK_TRY(put_routes(netlink, device->index, plan, peers, ranges.family()));
-  return ok();
+  return peers.empty() ? netlink.set_up(device->index, false) : ok();
+}
+
+bool is_whole(const Plan& plan, const PeerNode& peer) {
+  return !peer.pods.empty() && of_family(peer.nodes, plan.outer.family()) != nullptr;
+}
+
+Way way_to_peer(const Plan& plan, const PeerNode& peer) {
+  return is_whole(plan, peer) ? way_to(plan, peer) : Way::kNone;
+}
+
+std::vector<firewall::Edge> edges_of(const Plan& plan, const std::vector<PeerNode>& peers) {
+  std::vector<firewall::Edge> out;
+  for (const Ranges& ranges : plan.ranges) {
+    const IpFamily family = ranges.family();
+    firewall::Edge& edge = out.emplace_back(firewall::Edge{ranges.cluster, ranges.services, ranges.pods,
+                                                           IpSet(plan.routed_networks).ranges(family)});
+    edge.relays = plan.relays && plan.encryption != Encryption::kOff;
+    edge.routing_device = plan.device;
+    for (const PeerNode& peer : peers) {
+      if (way_to_peer(plan, peer) != Way::kPlain) continue;
+      if (family == plan.outer.family())
+        for (const IpAddress& address : tunnel_addresses(peer, family)) edge.tunnel_peers.push_back(address);
+      const IpRange* pods = of_family(peer.pods, family);
+      const IpAddress* node = of_family(peer.nodes, family);
+      if (plan.direct && peer.direct && pods != nullptr && node != nullptr)
+        edge.routing_nodes.insert(edge.routing_nodes.end(), {*pods, IpSet::only(*node)});
+    }
+  }
+  return out;
 }
 
 bool has_routes(Netlink& netlink, int device, const std::vector<IpRange>& wanted) {
@@ -288,22 +240,24 @@ bool has_routes(Netlink& netlink, int device, const std::vector<IpRange>& wanted
 
 }  // namespace
 
-BridgeNetwork::BridgeNetwork(rt::BlockingPool& pool, std::string data_dir)
+RoutedNetwork::RoutedNetwork(rt::BlockingPool& pool, std::string data_dir)
     : pool_(pool),
       data_dir_(std::move(data_dir)),
       shared_(std::make_shared<Shared>(data_dir_ + "/network/ipam.json")) {}
 
-rt::Task<Result<void>> BridgeNetwork::configure(PodNetworkConfig config) {
+rt::Task<Result<void>> RoutedNetwork::configure(PodNetworkConfig config) {
   auto work = [shared = shared_, config, folder = data_dir_ + "/network"]() -> Result<Plan> {
     MK_ASSIGN(Plan plan, make_plan(config));
     MK_ASSIGN(Netlink netlink, Netlink::open());
-    if (plan.mtu == 0)
-      plan.mtu = netlink.link(plan.device).value_or(LinkInfo{0, 1500, ""}).mtu - room_for_tunnel(plan);
-    plan.mtu = std::min(plan.mtu, 65485);  // of lo: more than a veth can have
-    if (plan.has_ipv6() && plan.mtu < kIpv6Least)
-      return Error(Reason::kInvalid, plan.device + " has room for packets of " + std::to_string(plan.mtu) +
-                                         " bytes from pods, and IPv6 needs " + std::to_string(kIpv6Least) +
-                                         ": raise its MTU");
+    // That of lo is more than a veth can have.
+    const int card = std::min(netlink.link(plan.device).value_or(LinkInfo{0, 1500, ""}).mtu, 65535);
+    plan.tunnel_mtu = plan.mtu == 0 ? card - room_for_tunnel(plan) : plan.mtu;
+    // With host-gw, a pod learns the smaller MTU of a path that needs the tunnel.
+    if (plan.mtu == 0) plan.mtu = plan.direct && plan.encryption == Encryption::kOff ? card : plan.tunnel_mtu;
+    if (plan.has_ipv6() && plan.tunnel_mtu < kIpv6Least)
+      return Error(Reason::kInvalid,
+                   plan.device + " has room for packets of " + std::to_string(plan.tunnel_mtu) +
+                       " bytes from pods, and IPv6 needs " + std::to_string(kIpv6Least) + ": raise its MTU");
     MK_ASSIGN(const std::string boot, read_file("/proc/sys/kernel/random/boot_id"));
     MK_TRY(make_dirs(folder));
     const std::lock_guard lock(shared->mutex);
@@ -311,21 +265,18 @@ rt::Task<Result<void>> BridgeNetwork::configure(PodNetworkConfig config) {
     shared->ipam.reserve(config.reserved_ips);
     shared->loaded = true;
     for (const auto& owner : std::exchange(shared->released, {})) MK_TRY(shared->ipam.release(owner));
-    MK_TRY(put_bridge(netlink, plan));
     MK_TRY(put_vxlan(netlink, plan));
     MK_TRY(put_encryption(netlink, plan, folder + "/wireguard.key"));
-    set_sysctls(plan.has_ipv6(), true);
-    for (const auto& ranges : plan.ranges) MK_TRY(put_pod_rules(plan, ranges));
     shared->plan = plan;
-    const std::lock_guard rules_lock(shared->ports_mutex);
-    // Ports that were told before are an earlier life's, and may have changed.
-    MK_TRY(shared->ports_turn == 0 ? shared->remember_rules(plan) : shared->put_ports(plan));
-    plan.host_firewall = shared->host_firewall;
+    const auto edges = edges_of(plan, config.peers);
+    MK_TRY(put_own_routes(netlink, plan, edges));
+    MK_TRY(repair_pod_links(netlink, plan, shared->ipam.leases()));
+    MK_TRY(shared->rules.configure(edges, plan.nodes));
+    set_sysctls(true);
     return plan;
   };
   auto plan = co_await pool_.run(std::move(work));
   if (!plan.ok()) co_return std::move(plan).error().wrap("configure the pod network");
-  host_firewall_ = plan->host_firewall;
   pods_ = plan->pods();
   vtep_mac_ = plan->mac;
   public_key_ = plan->public_key;
@@ -333,7 +284,7 @@ rt::Task<Result<void>> BridgeNetwork::configure(PodNetworkConfig config) {
   co_return ok();
 }
 
-bool BridgeNetwork::has_addresses(const std::vector<std::string>& addresses) const {
+bool RoutedNetwork::has_addresses(const std::vector<std::string>& addresses) const {
   return std::ranges::all_of(addresses, [this](const std::string& text) {
     const auto address = IpAddress::parse(text);
     const IpRange* range = address ? of_family(pods_, address->family()) : nullptr;
@@ -341,29 +292,29 @@ bool BridgeNetwork::has_addresses(const std::vector<std::string>& addresses) con
   });
 }
 
-std::vector<IpRange> BridgeNetwork::Plan::pods() const {
+std::vector<IpRange> RoutedNetwork::Plan::pods() const {
   std::vector<IpRange> out;
   out.reserve(ranges.size());
   for (const auto& each : ranges) out.push_back(each.pods);
   return out;
 }
 
-rt::Task<Result<void>> BridgeNetwork::set_peers(std::vector<PeerNode> peers) {
+rt::Task<Result<void>> RoutedNetwork::set_peers(std::vector<PeerNode> peers) {
   auto work = [shared = shared_, peers = std::move(peers)]() -> Result<void> {
     const std::lock_guard lock(shared->mutex);
     const Plan& plan = shared->plan;
     std::vector<PeerNode> plain, encrypted;
     for (const auto& peer : peers) {
-      const bool whole = !peer.pods.empty() && of_family(peer.nodes, plan.outer.family()) != nullptr;
-      const Way way = whole ? way_to(plan, peer) : Way::kNone;
+      const Way way = way_to_peer(plan, peer);
       if (way != Way::kNone)
         (way == Way::kPlain ? plain : encrypted).push_back(peer);
-      else if (whole && (peer.encrypted || plan.encryption == Encryption::kRequired))
+      else if (is_whole(plan, peer) && (peer.encrypted || plan.encryption == Encryption::kRequired))
         kLog.warn("a node's pods are unreachable until both nodes can encrypt", "node", peer.name);
       else
         kLog.warn("node left out of the pod network until its data are complete and valid", "node",
                   peer.name);
     }
+    MK_TRY(shared->rules.configure(edges_of(plan, plain), plan.nodes));
     if (!plan.public_key.empty()) MK_TRY(put_encrypted(plan, encrypted, shared->encrypted, shared->relaying));
     shared->encrypted = std::move(encrypted);
     shared->plain = std::move(plain);
@@ -372,37 +323,17 @@ rt::Task<Result<void>> BridgeNetwork::set_peers(std::vector<PeerNode> peers) {
   co_return co_await pool_.run(std::move(work));
 }
 
-Result<void> BridgeNetwork::Shared::put_ports(const Plan& now) {
-  for (const auto& ranges : now.ranges) MK_TRY(put_host_ports(ranges.family(), ports));
-  return remember_rules(now);
-}
-
-Result<void> BridgeNetwork::Shared::remember_rules(const Plan& now) {
-  MK_ASSIGN(PresentRules present, present_rules(now));
-  rules = std::move(present.own);
-  host_firewall = present.host_firewall;
-  stamp = netlink::firewall_stamp();
-  return ok();
-}
-
-Result<bool> BridgeNetwork::Shared::mend_bridge(Netlink& netlink) const {
-  auto bridge = netlink.link(kBridge);
-  if (bridge && has_routes(netlink, bridge->index, own_routes(plan)))
-    return repair_pod_links(netlink, bridge->index);
-  MK_TRY(put_bridge(netlink, plan));
-  bridge = netlink.link(kBridge);
-  if (!bridge) return Error(Reason::kInternalError, "the bridge has vanished");
-  // The kernel makes this one with the address, but not again for an address that is still there.
-  for (const auto& pods : plan.pods())
-    if (!has_routes(netlink, bridge->index, {pods}))
-      MK_TRY(netlink.put_route(pods, std::nullopt, bridge->index));
-  MK_TRY(repair_pod_links(netlink, bridge->index));
-  return true;
+Result<bool> RoutedNetwork::Shared::mend_links(Netlink& netlink) const {
+  const auto own = netlink.link(firewall::kNodeLink), gate = netlink.link(firewall::kGateLink);
+  const bool is_intact = own && gate && gate->is_up && has_routes(netlink, own->index, own_routes(plan));
+  if (!is_intact) MK_TRY(put_own_routes(netlink, plan, edges_of(plan, plain)));
+  MK_ASSIGN(const bool repaired, repair_pod_links(netlink, plan, ipam.leases()));
+  return repaired || !is_intact;
 }
 
 // Network managers remove what they do not know, and a card that is pulled out takes the VXLAN device on it
 // along.
-Result<bool> BridgeNetwork::Shared::mend_vxlan(Netlink& netlink) {
+Result<bool> RoutedNetwork::Shared::mend_vxlan(Netlink& netlink) {
   if (plan.encryption == Encryption::kRequired) return false;
   std::vector<IpRange> wanted;
   for (const auto& ranges : plan.ranges) {
@@ -422,16 +353,17 @@ Result<bool> BridgeNetwork::Shared::mend_vxlan(Netlink& netlink) {
     return netlink.neighbor_routes(plan.outer.family()).size() > routes;
   }
   const auto tunnel = netlink.link(kVxlan);
-  if (tunnel && has_routes(netlink, tunnel->index, wanted)) return false;
+  if (tunnel && tunnel->is_up != plain.empty() && has_routes(netlink, tunnel->index, wanted)) return false;
   // The card may be away still, or back under another name.
   plan.device = netlink::device_of(plan.outer);
   if (plan.device.empty()) return false;
+  MK_TRY(rules.configure(edges_of(plan, plain), plan.nodes));
   MK_TRY(put_vxlan(netlink, plan));
   MK_TRY(put_peers(plan, plain));
   return true;
 }
 
-Result<bool> BridgeNetwork::Shared::mend_wireguard(Netlink& netlink, std::uint64_t attempt) {
+Result<bool> RoutedNetwork::Shared::mend_wireguard(Netlink& netlink, std::uint64_t attempt) {
   if (plan.public_key.empty()) return false;
   std::vector<IpRange> wanted;
   wanted.reserve(plan.ranges.size());
@@ -443,48 +375,30 @@ Result<bool> BridgeNetwork::Shared::mend_wireguard(Netlink& netlink, std::uint64
   return changed || !there;
 }
 
-Result<bool> BridgeNetwork::Shared::mend_rules(bool look) {
-  const std::lock_guard lock(ports_mutex);
-  if (!look && netlink::firewall_stamp() == stamp) return false;
-  const std::string now = netlink::firewall_stamp();  // before the look, so that no change is missed
-  MK_ASSIGN(const PresentRules present, present_rules(plan));
-  host_firewall = present.host_firewall;
-  if (present.own == rules) return stamp = now, false;
-  for (const auto& ranges : plan.ranges) MK_TRY(put_pod_rules(plan, ranges));
-  MK_TRY(ports.empty() ? remember_rules(plan) : put_ports(plan));
-  return true;
-}
-
-rt::Task<Result<void>> BridgeNetwork::mend() {
+rt::Task<Result<void>> RoutedNetwork::mend(MendDepth depth) {
   if (!ready_) co_return ok();
-  struct Outcome {
-    bool changed;
-    std::uint64_t host_firewall;
-  };
-  auto work = [shared = shared_, looks = ++looks_]() -> Result<Outcome> {
+  if (depth == MendDepth::kWhole) ++looks_;
+  auto work = [shared = shared_, depth, looks = looks_]() -> Result<bool> {
+    MK_TRY(shared->rules.mend(depth));
+    if (depth == MendDepth::kGlance) return false;
     const std::lock_guard lock(shared->mutex);
     MK_ASSIGN(Netlink netlink, Netlink::open());
-    MK_ASSIGN(const bool bridge, shared->mend_bridge(netlink));
+    MK_ASSIGN(const bool links, shared->mend_links(netlink));
     MK_ASSIGN(const bool vxlan, shared->mend_vxlan(netlink));
     const auto relayed = shared->relaying.relayed();
     MK_ASSIGN(const bool wireguard, shared->mend_wireguard(netlink, looks));
-    const bool rerouted = relayed != shared->relaying.relayed();
-    MK_ASSIGN(const bool rules, shared->mend_rules(looks % kLookEvery == 0));
-    set_sysctls(shared->plan.has_ipv6(), false);  // as other programs set them too
-    if (bridge || vxlan || wireguard)
+    set_sysctls(false);  // as other programs set them too
+    if (links || vxlan || wireguard)
       kLog.warn("devices or routes of the pod network were removed by another program; recreated");
-    if (rules) kLog.warn("rules of the pod network were removed by another program; written again");
-    const std::lock_guard rules_lock(shared->ports_mutex);
-    return Outcome{bridge || vxlan || wireguard || rules || rerouted, shared->host_firewall};
+    return links || vxlan || wireguard || relayed != shared->relaying.relayed();
   };
-  MK_CO_ASSIGN(const Outcome outcome, co_await pool_.run(std::move(work)));
-  if (outcome.changed || outcome.host_firewall != host_firewall_) ++disturbances_;
-  host_firewall_ = outcome.host_firewall;
+  MK_CO_ASSIGN(const bool changed, co_await pool_.run(std::move(work)));
+  if (changed) ++disturbances_;
   co_return ok();
 }
 
 // The check prefers the last two addresses, which pods get last.
-Result<NetworkVerdict> BridgeNetwork::Shared::check(NetworkCheckTargets targets) {
+Result<NetworkVerdict> RoutedNetwork::Shared::check(NetworkCheckTargets targets) {
   std::unique_lock lock(mutex);
   SelfCheck check{plan, {}, plain, encrypted, relaying, std::move(targets)};
   const auto lease_and_run = [&]() -> Result<NetworkVerdict> {
@@ -501,7 +415,7 @@ Result<NetworkVerdict> BridgeNetwork::Shared::check(NetworkCheckTargets targets)
   return verdict;
 }
 
-rt::Task<NetworkVerdict> BridgeNetwork::check(NetworkCheckTargets targets) {
+rt::Task<NetworkVerdict> RoutedNetwork::check(NetworkCheckTargets targets) {
   Result<NetworkVerdict> verdict = Error(Reason::kServiceUnavailable, missing());
   auto work = [shared = shared_, targets = std::move(targets)] { return shared->check(targets); };
   if (ready_) verdict = co_await pool_.run(std::move(work));
@@ -510,51 +424,37 @@ rt::Task<NetworkVerdict> BridgeNetwork::check(NetworkCheckTargets targets) {
                            "the check cannot run: " + verdict.error().message()};
 }
 
-rt::Task<Result<void>> BridgeNetwork::tear_down() {
+rt::Task<Result<void>> RoutedNetwork::tear_down() {
   ready_ = false;
   auto work = [shared = shared_, path = data_dir_ + "/network"]() -> Result<void> {
     const std::lock_guard lock(shared->mutex);
     shared->loaded = false;
     MK_ASSIGN(Netlink netlink, Netlink::open());
     MK_TRY(remove_plain(netlink));
-    for (const auto& name : our_links()) MK_TRY(netlink.delete_link(name));
-    for (const auto family : firewall::iptables_families()) {
-      MK_TRY(firewall::remove_rules(family, firewall::Owner::kPods));
-      MK_TRY(firewall::remove_rules(family, firewall::Owner::kHostPorts));
-    }
+    for (const LinkInfo& link : netlink.links())
+      if (firewall::is_own_interface(link.name)) MK_TRY(netlink.delete_link(link.name));
+    MK_TRY(shared->rules.tear_down());
     return remove_tree(path);
   };
   co_return co_await pool_.run(std::move(work));
 }
 
 // Callers overlap; the list made last counts.
-rt::Task<Result<void>> BridgeNetwork::set_host_ports(std::vector<HostPort> ports) {
-  auto work = [shared = shared_, ports = std::move(ports), turn = ++ports_turn_]() -> Result<void> {
-    std::unique_lock plan_lock(shared->mutex);
-    const Plan plan = shared->plan;
-    plan_lock.unlock();
-    const std::lock_guard lock(shared->ports_mutex);
-    if (turn < shared->ports_turn) return ok();
-    shared->ports_turn = turn;
-    const auto before = std::exchange(shared->ports, ports);
-    MK_TRY(shared->put_ports(plan));
-    std::vector<IpFamily> families;
-    families.reserve(plan.ranges.size());
-    for (const auto& ranges : plan.ranges) families.push_back(ranges.family());
-    forget_stale_flows(families, before, ports, plan.nodes);
-    return ok();
+rt::Task<Result<void>> RoutedNetwork::set_host_ports(std::vector<HostPort> ports) {
+  auto work = [shared = shared_, ports = std::move(ports), turn = ++ports_turn_] {
+    return shared->rules.put_host_ports(ports, turn);
   };
   co_return co_await pool_.run(std::move(work));
 }
 
-std::vector<std::string> BridgeNetwork::Lease::texts() const {
+std::vector<std::string> RoutedNetwork::Lease::texts() const {
   std::vector<std::string> out;
   out.reserve(addresses.size());
   for (const auto& address : addresses) out.push_back(address.str());
   return out;
 }
 
-rt::Task<Result<BridgeNetwork::Lease>> BridgeNetwork::lease(std::string sandbox_id,
+rt::Task<Result<RoutedNetwork::Lease>> RoutedNetwork::lease(std::string sandbox_id,
                                                             std::string preferred_ip) {
   if (!ready_)
     co_return Error(Reason::kServiceUnavailable, "network is not ready: the node has no pod CIDR yet");
@@ -566,7 +466,7 @@ rt::Task<Result<BridgeNetwork::Lease>> BridgeNetwork::lease(std::string sandbox_
   co_return co_await pool_.run(std::move(work));
 }
 
-rt::Task<Result<std::vector<std::string>>> BridgeNetwork::attach(std::string sandbox_id, int pid,
+rt::Task<Result<std::vector<std::string>>> RoutedNetwork::attach(std::string sandbox_id, int pid,
                                                                  AttachedPod pod) {
   MK_CO_ASSIGN(Lease leased, co_await lease(sandbox_id, pod.preferred_ip));
   auto work = [leased = std::move(leased), sandbox_id, pid]() -> Result<std::vector<std::string>> {
@@ -579,11 +479,11 @@ rt::Task<Result<std::vector<std::string>>> BridgeNetwork::attach(std::string san
 }
 
 // The device goes with the pod's namespace; deleting it here would block for the kernel's grace period.
-bool BridgeNetwork::connects(const std::string& sandbox_id) const {
+bool RoutedNetwork::connects(const std::string& sandbox_id) const {
   return !has_lost_link(sandbox_id);
 }
 
-rt::Task<Result<void>> BridgeNetwork::detach(std::string sandbox_id) {
+rt::Task<Result<void>> RoutedNetwork::detach(std::string sandbox_id) {
   auto work = [shared = shared_, sandbox_id]() -> Result<void> {
     // A connection that was open when its program died can keep the pod's namespace for minutes, and it
     // would go on answering for an address that another pod may have by then.

@@ -5,22 +5,22 @@
 #include <string>
 #include <vector>
 
-#include "host_ports.h"
 #include "ipam.h"
 #include "mk/podnetwork/attachments.h"
 #include "mk/podnetwork/netlink.h"
 #include "mk/podnetwork/pod_network.h"
 #include "mk/rt/blocking.h"
+#include "node_rules.h"
 #include "peer_routes.h"
 
 namespace mk::podnetwork {
 
-// Bridge mk0, a veth pair per pod, VXLAN mkvx.1 and WireGuard mkwg0 to other nodes, and iptables chains of
+// A routed veth pair per pod, VXLAN mkvx.1 and WireGuard mkwg0 to other nodes, and iptables chains of
 // our own. Works in the network namespace of the process. Its state is in the kernel and in <data
 // dir>/network (ipam.json, wireguard.key): a new object adopts it.
-class BridgeNetwork final : public PodNetwork, public PodAttachments {
+class RoutedNetwork final : public PodNetwork, public PodAttachments {
  public:
-  BridgeNetwork(rt::BlockingPool& pool, std::string data_dir);
+  RoutedNetwork(rt::BlockingPool& pool, std::string data_dir);
 
   rt::Task<Result<void>> configure(PodNetworkConfig config) override;
   bool ready() const override { return ready_; }
@@ -29,8 +29,8 @@ class BridgeNetwork final : public PodNetwork, public PodAttachments {
   std::string vtep_mac() const override { return vtep_mac_; }
   std::string public_key() const override { return public_key_; }
   rt::Task<Result<void>> set_peers(std::vector<PeerNode> peers) override;
-  rt::Task<Result<void>> mend() override;
-  std::uint64_t disturbances() const override { return disturbances_; }
+  rt::Task<Result<void>> mend(MendDepth depth) override;
+  std::uint64_t disturbances() const override { return disturbances_ + shared_->rules.disturbances(); }
   rt::Task<NetworkVerdict> check(NetworkCheckTargets targets) override;
   rt::Task<Result<void>> tear_down() override;
 
@@ -49,13 +49,13 @@ class BridgeNetwork final : public PodNetwork, public PodAttachments {
     IpAddress outer;     // of the VXLAN
     std::string device;  // that has the outer address
     int mtu = 0;         // of pods
-    std::string mac;     // of the VXLAN device
+    int tunnel_mtu = 0;
+    std::string mac;  // of the VXLAN device
     bool direct = false;
     bool relays = false;
-    bool has_vxlan = true;     // host-gw runs without it
-    bool random_fully = true;  // iptables has that option of MASQUERADE
+    bool has_vxlan = true;  // host-gw runs without it
     Encryption encryption = Encryption::kOff;
-    std::uint64_t host_firewall = 0;      // its fingerprint when the plan was applied
+    std::vector<IpRange> routed_networks;
     std::string private_key, public_key;  // WireGuard's; "": this kernel has none
 
     std::vector<IpRange> pods() const;  // of this node
@@ -73,27 +73,20 @@ class BridgeNetwork final : public PodNetwork, public PodAttachments {
  private:
   struct Shared {  // with threads that may outlive a cancelled caller
     explicit Shared(std::string path) : ipam(std::move(path)) {}
-    Result<void> put_ports(const Plan& now);  // these two with ports_mutex held
-    Result<void> remember_rules(const Plan& now);
     // True: something was missing.
-    Result<bool> mend_bridge(Netlink& netlink) const;
+    Result<bool> mend_links(Netlink& netlink) const;
     Result<bool> mend_vxlan(Netlink& netlink);
     Result<bool> mend_wireguard(Netlink& netlink, std::uint64_t attempt);
-    Result<bool> mend_rules(bool look);
     Result<NetworkVerdict> check(NetworkCheckTargets targets);  // with no mutex held
 
-    std::mutex mutex;  // locked before the other one
+    std::mutex mutex;  // of all but `rules`
     Ipam ipam;
     Plan plan;
     std::vector<PeerNode> plain, encrypted;  // other nodes, by how they are sent to
     RelayChoice relaying;
     bool loaded = false;
     std::vector<std::string> released;  // before the leases were loaded
-    std::mutex ports_mutex;
-    std::uint64_t ports_turn = 0;
-    std::vector<HostPort> ports;      // in force, once there is a plan
-    std::string rules, stamp;         // as the kernel had them after our last change
-    std::uint64_t host_firewall = 0;  // the fingerprint of other programs' rules at that time
+    NodeRules rules;
   };
 
   rt::BlockingPool& pool_;
@@ -101,7 +94,7 @@ class BridgeNetwork final : public PodNetwork, public PodAttachments {
   std::shared_ptr<Shared> shared_;
   bool ready_ = false;
   std::vector<IpRange> pods_;  // as configured
-  std::uint64_t ports_turn_ = 0, looks_ = 0, disturbances_ = 0, host_firewall_ = 0;
+  std::uint64_t ports_turn_ = 0, looks_ = 0, disturbances_ = 0;
   std::string vtep_mac_, public_key_;
 };
 

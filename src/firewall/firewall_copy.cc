@@ -1,0 +1,93 @@
+#include "mk/firewall/firewall_copy.h"
+
+#include <algorithm>
+#include <set>
+
+#include "mk/base/ip_set.h"
+#include "mk/base/strings.h"
+#include "mk/firewall/iptables.h"
+#include "run_iptables.h"
+
+namespace mk::firewall {
+namespace {
+
+bool has_any_of(std::string_view line, std::initializer_list<std::string_view> words) {
+  return std::ranges::any_of(words, [line](auto word) { return line.find(word) != std::string_view::npos; });
+}
+
+// A translation would take a probe away from the input chains. Tables that only nft can print have an outline
+// in the saved rules, which cannot be loaded.
+std::string foreign_iptables_rules(std::string_view saved) {
+  std::string out;
+  bool is_copied = true;
+  for (const std::string_view line : split(saved.substr(0, saved.find("# Read over netlink")), '\n')) {
+    if (line.starts_with('*')) is_copied = line != "*nat";
+    if (is_copied && !line.starts_with('#') && !has_any_of(line, {":MK-", " MK-", "--match-set "}))
+      out.append(line).push_back('\n');
+  }
+  return out;
+}
+
+// A table with an owner would vanish with the program that loads it.
+std::string foreign_nftables_rules(std::string_view listed) {
+  std::string out;
+  bool is_in_own_chain = false;
+  for (const std::string_view line : split(listed, '\n')) {
+    is_in_own_chain |= line.starts_with("\tchain MK-");
+    if (!is_in_own_chain && !has_any_of(line, {"jump MK-", "flags owner"})) out.append(line).push_back('\n');
+    is_in_own_chain &= line != "\t}";
+  }
+  return out;
+}
+
+}  // namespace
+
+Result<FirewallCopy> copy_firewall(IpFamily family, const HostFirewall& firewall, std::string_view saved) {
+  using Tool = ForeignChain::Tool;
+  FirewallCopy out{{{{iptables_program(family, "restore")}, foreign_iptables_rules(saved)}}};
+  const netlink::RulesetTable filter{family == IpFamily::kV4 ? "ip" : "ip6", "filter"};
+  std::set<netlink::RulesetTable> tables;
+  if (has_any_of(saved, {"# Table `filter' is incompatible"})) tables.insert(filter);
+  for (const ForeignChain& chain : firewall.chains) {
+    if (chain.hook != netlink::FilterHook::kInput) continue;
+    if (chain.tool == Tool::kNftables || chain.tool == Tool::kFirewalld) tables.insert(chain.table);
+    if (chain.tool != Tool::kLegacyIptables) continue;
+    MK_ASSIGN(const std::string legacy, run_iptables({iptables_program(family, "legacy-save")}));
+    out.parts.push_back({{iptables_program(family, "legacy-restore")}, foreign_iptables_rules(legacy)});
+  }
+  for (const auto& [table_family, name] : tables) {
+    MK_ASSIGN(const std::string listed,
+              run_iptables({"nft", "--stateless", "list", "table", table_family, name}));
+    out.parts.push_back({{"nft", "-f", "-"}, foreign_nftables_rules(listed)});
+  }
+  return out;
+}
+
+bool FirewallCopy::mentions(std::string_view word) const {
+  return std::ranges::any_of(parts, [word](const Part& part) { return has_any_of(part.text, {word}); });
+}
+
+std::vector<IpRange> FirewallCopy::mentioned_ranges(IpFamily family) const {
+  std::set<IpRange> out;
+  for (const Part& part : parts)
+    for (const std::string_view line : split(part.text, '\n')) {
+      if (has_any_of(line, {"-j DROP", "-j REJECT", " drop", " reject"})) continue;
+      std::string words(line);
+      std::ranges::replace_if(
+          words, [](char each) { return each == ',' || each == '-'; }, ' ');
+      for (const std::string_view word : split(words, ' ')) {
+        const auto address = IpAddress::parse(trim(word));
+        const auto range = address ? IpSet::only(*address) : IpRange::parse(trim(word));
+        if (range && range->family() == family && range->address.names_one_machine())
+          out.insert(range->network());
+      }
+    }
+  return {out.begin(), out.end()};
+}
+
+Result<void> FirewallCopy::load() const {
+  for (const Part& part : parts) MK_TRY(run_iptables(part.loader, part.text));
+  return ok();
+}
+
+}  // namespace mk::firewall

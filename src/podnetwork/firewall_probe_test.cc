@@ -1,0 +1,60 @@
+#include "mk/podnetwork/firewall_probe.h"
+
+#include <array>
+
+#include "test_network.h"
+
+using namespace mk;
+using namespace mk::podnetwork;
+using namespace mk::podnetwork::testing;
+
+namespace {
+
+// The verdicts for the ports 1 to 6 at that address of the wire.
+std::string verdicts(const char* address, const char* protocol = "tcp") {
+  constexpr std::array kNames{"open", "only ", "blocked", "unknown"};
+  std::vector<ProbedPort> ports;
+  for (int port = 1; port <= 6; ++port)
+    ports.push_back({"wan0", IpRange::parse(address).value(), protocol, port});
+  std::string out;
+  for (const PortAdmission& each : probe_firewall(ports))
+    out += kNames.at(static_cast<std::size_t>(each.kind)) +
+           (each.kind == PortAdmission::Kind::kLimited ? each.detail : "") + "; ";
+  return out;
+}
+
+}  // namespace
+
+TEST_CASE("a copy of the firewall shows whom it admits to each port", "[root]") {
+  if (skip_without_network()) return;
+  const Namespace one, two;
+  connect(one, two);
+  one.enter();
+  CHECK(verdicts("192.168.77.1/24") == "open; open; open; open; open; open; ");
+  const std::string rules = GENERATE(
+      as<std::string>(),
+      "iptables -P INPUT DROP; a='iptables -A INPUT -p tcp --dport'; $a 1 -j ACCEPT; $a 2 -j REJECT;"
+      "$a 3 -s 192.168.77.0/24 -j ACCEPT; $a 4 -s 192.168.77.254,198.51.100.0/24 -j ACCEPT;"
+      "$a 5 -i other0 -j ACCEPT; $a 6 ! -s 192.168.77.0/24 -j ACCEPT",
+      "nft 'table inet host { set friends { type ipv4_addr; flags interval; elements = { 192.168.77.254, "
+      "198.51.100.0/24 }; }; chain in { type filter hook input priority 10; policy drop; ct state invalid "
+      "drop;"
+      "iif wan0 tcp dport 1 accept; tcp dport 2 reject; ip saddr 192.168.77.0/24 tcp dport 3 accept;"
+      "ip saddr @friends tcp dport 4 accept; iifname other0 accept; ip saddr != 192.168.77.0/24 tcp dport 6 "
+      "accept; }; }'");
+  shell(rules);
+  const std::string before = shell("nft list ruleset | grep -v counter; ip -br link");
+  CHECK(verdicts("192.168.77.1/24") ==
+        "open; blocked; only 192.168.77.0/24; only 192.168.77.254/32,198.51.100.0/24; blocked; "
+        "only networks other than 192.168.77.0/24; ");
+  CHECK(verdicts("192.168.77.1/24", "udp") == "blocked; blocked; blocked; blocked; blocked; blocked; ");
+  CHECK_THAT(verdicts("192.168.77.1/24", "sctp"), Catch::StartsWith("unknown"));
+  CHECK_THAT(verdicts("fd77::1/64"),
+             Catch::StartsWith(rules.starts_with("nft") ? "open; blocked; blocked" : "open; open; open"));
+  CHECK(shell("nft list ruleset | grep -v counter; ip -br link") == before);
+
+  const ProbedPort closed{"wan0", IpRange::parse("192.168.77.1/24").value(), "tcp", 2};
+  shell(probe_firewall({closed}).front().command);
+  CHECK(probe_firewall({closed}).front().kind == PortAdmission::Kind::kOpen);
+  one.leave();
+}
