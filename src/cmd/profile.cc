@@ -20,8 +20,6 @@ Result<void> apply_profile(instance::Options& options) {
   if (options.audit_log_path.empty()) options.audit_log_path = options.paths().audit_log();
   add_defaults(options.kubelet_arg,
                {"seccomp-default=true", "pod-max-pids=4096", "streaming-connection-idle-timeout=5m"});
-  add_defaults(options.kube_controller_manager_arg, {"bind-address=127.0.0.1"});
-  add_defaults(options.kube_scheduler_arg, {"bind-address=127.0.0.1"});
   return ok();
 }
 

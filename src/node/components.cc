@@ -17,7 +17,7 @@ constexpr Log kLog("node");
 
 Result<std::string> component_address(const std::vector<std::string>& arguments,
                                       const std::string& api_address) {
-  std::string address = api_address;
+  std::string address = "127.0.0.1";
   for (const auto& text : arguments) {
     const Argument argument(text);
     if (argument.name != "bind-address") continue;

@@ -26,12 +26,17 @@ Result<void> read_address(std::string_view text, std::string& address, int& port
 Result<void> read_node_port_addresses(std::string_view text, ProxyAddresses& out) {
   if (text.empty()) return ok();
   for (const std::string_view item : split(text, ',')) {
-    const auto range = IpRange::parse(item);
-    if (range) out.node_port_ranges.push_back(*range);
-    out.node_ports_at_primary |= item == "primary";
-    if ((!range && item != "primary") || (out.node_ports_at_primary && !out.node_port_ranges.empty()))
+    if (item == "primary") {
+      out.node_ports_at_primary = true;
+      continue;
+    }
+    const auto ranges = ip_ranges(item == "localhost" ? "127.0.0.0/8,::1/128"
+                                  : item == "all"     ? "0.0.0.0/0,::/0"
+                                                      : item);
+    if (ranges.empty())
       return Error(Failure::kBadSetting,
-                   std::string(text) + " is neither a list of CIDRs nor the word primary");
+                   "\"" + std::string(item) + "\" is neither a CIDR nor one of primary, localhost and all");
+    out.node_port_ranges.insert(out.node_port_ranges.end(), ranges.begin(), ranges.end());
   }
   return ok();
 }
@@ -53,10 +58,8 @@ IpSet ProxyAddresses::node_port_addresses(const std::vector<std::string>& node_i
   return IpSet(std::move(ranges));
 }
 
-Result<ProxyAddresses> read_proxy_arguments(const std::vector<std::string>& arguments,
-                                            const std::string& default_health_address) {
+Result<ProxyAddresses> read_proxy_arguments(const std::vector<std::string>& arguments) {
   ProxyAddresses out;
-  out.health_address = default_health_address;
   for (const auto& text : arguments) {
     const Argument argument(text);
     const auto [name, value] = std::pair(argument.name, argument.value);

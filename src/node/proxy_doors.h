@@ -10,10 +10,9 @@
 
 namespace mk::node {
 
-// Where kube-proxy answers, which are plain HTTP as there: its metrics for this machine alone, its health for
-// load balancers, which ask every node whether it leads to Services.
+// Where kube-proxy answers, in plain HTTP. As in k3s, both ports are for this machine alone by default.
 struct ProxyAddresses {
-  std::string metrics_address = "127.0.0.1", health_address = "0.0.0.0";
+  std::string metrics_address = "127.0.0.1", health_address = "127.0.0.1";
   int metrics_port = 10249, health_port = 10256;
   std::vector<IpRange> node_port_ranges = {};
   bool node_ports_at_primary = false;
@@ -24,8 +23,7 @@ struct ProxyAddresses {
 
 // Kubernetes' flags of kube-proxy that have a meaning here: metrics-bind-address and healthz-bind-address, as
 // IP[:PORT], and nodeport-addresses. Another one is named in the log and has no effect. kInvalid: no address.
-Result<ProxyAddresses> read_proxy_arguments(const std::vector<std::string>& arguments,
-                                            const std::string& default_health_address = "0.0.0.0");
+Result<ProxyAddresses> read_proxy_arguments(const std::vector<std::string>& arguments);
 
 class ProxyDoors {
  public:

@@ -8,7 +8,7 @@ TEST_CASE("kube-proxy's flags move its ports") {
   const auto usual = node::read_proxy_arguments({"v=2"});
   REQUIRE(usual.ok());
   CHECK(usual->metrics_address == "127.0.0.1");
-  CHECK(usual->health_address == "0.0.0.0");
+  CHECK(usual->health_address == "127.0.0.1");
   const auto moved =
       node::read_proxy_arguments({"--metrics-bind-address=0.0.0.0", "healthz-bind-address=10.0.0.1:9000"});
   REQUIRE(moved.ok());
@@ -30,5 +30,9 @@ TEST_CASE("nodeport-addresses limits only the families that it names") {
   CHECK(addresses("10.1.2.3/16,127.0.0.0/8") == "10.1.0.0/16,127.0.0.0/8,::/0");
   CHECK(addresses("10.1.0.0/16,0.0.0.0/0,fd00::/64") == "0.0.0.0/0,fd00::/64");
   CHECK(addresses("primary") == "10.0.0.5/32,::/0");
-  for (const char* wrong : {"10.0.0.1", "eth0", "primary,10.0.0.0/8"}) CHECK(addresses(wrong) == "refused");
+  CHECK(addresses("localhost") == "127.0.0.0/8,::1/128");
+  CHECK(addresses("primary,localhost,192.168.7.0/24") == "10.0.0.5/32,127.0.0.0/8,192.168.7.0/24,::1/128");
+  CHECK(addresses("primary,all") == "0.0.0.0/0,::/0");
+  for (const char* wrong : {"10.0.0.1", "eth0", "primary,", "Localhost"})
+    CHECK(addresses(wrong) == "refused");
 }

@@ -276,7 +276,7 @@ kubelet::KubeletOptions kubelet_options(const WorkerOptions& worker) {
 
 Result<void> check_worker_settings(const WorkerOptions& worker) {
   MK_TRY(kubelet::check_options(kubelet_options(worker)));
-  MK_TRY(read_proxy_arguments(worker.options.kube_proxy_arg, node_listen_address(worker)));
+  MK_TRY(read_proxy_arguments(worker.options.kube_proxy_arg));
   if (!worker.options.publish_addresses.empty() && (has_foreign_proxy(worker) || is_rootless()))
     return Error(Failure::kBadSetting,
                  "--publish-addresses cannot be enforced with --disable-kube-proxy or without root; use the "
@@ -479,8 +479,7 @@ rt::Task<Result<void>> Worker::start_parts() {
   MK_CO_ASSIGN(runtime_, runtime::make_node_runtime(loop_, clock_, pool_, runtime));
   runtime_.containers =
       runtime::make_measured_runtime(std::move(runtime_.containers), clock_, kubelet_metrics_);
-  MK_CO_ASSIGN(ProxyAddresses doors,
-               read_proxy_arguments(options_.options.kube_proxy_arg, node_listen_address(options_)));
+  MK_CO_ASSIGN(ProxyAddresses doors, read_proxy_arguments(options_.options.kube_proxy_arg));
   ports_.reset(own_ports(options_, doors), options_.cluster.cluster_cidr);
   dns::DnsOptions dns = dns_options(options_, runtime.network_plugins);
   dns.local_names = local_name_options(options_);

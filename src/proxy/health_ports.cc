@@ -33,28 +33,39 @@ void HealthPorts::update(const api::Key& key, const api::Object& service,
   const int port = port_of(service);
   const std::string name = key.str();
   if (const auto found = doors_.find(name); found != doors_.end() && found->second.port != port) close(name);
-  if (port != 0 && !doors_.contains(name)) open(key, port);
-  if (port == 0 || doors_.contains(name)) unserved_.erase(name);
-  if (const auto found = doors_.find(name); found != doors_.end())
-    found->second.endpoints = ready_here(ports);
+  if (port == 0) return;
+  Door& door = doors_[name];
+  door.port = port;
+  door.endpoints = ready_here(ports);
+  if (!door.server) waiting_.insert(key);
 }
 
-void HealthPorts::open(const api::Key& key, int port) {
+void HealthPorts::set_proxy_healthy(bool healthy) {
+  proxy_healthy_ = healthy;
+  if (!healthy) return;
+  for (const api::Key& key : std::exchange(waiting_, {}))
+    if (const auto found = doors_.find(key.str()); found != doors_.end()) open(key, found->second);
+}
+
+void HealthPorts::open(const api::Key& key, Door& door) {
   net::Handler handler = [this, key](std::shared_ptr<net::Exchange> exchange) {
     return answer(std::move(exchange), key);
   };
-  auto server =
-      net::listen_http(loop_, clock_, address_, port, std::nullopt, net::ServerLimits(), std::move(handler));
-  if (server.ok())
-    doors_[key.str()] = {std::move(*server), port, 0};
-  else if (unserved_.insert(key.str()).second)
-    kLog.warn("cannot open the health check node port of a Service", "service", key.str(), "port", port,
+  auto server = net::listen_http(loop_, clock_, address_, door.port, std::nullopt, net::ServerLimits(),
+                                 std::move(handler));
+  if (server.ok()) {
+    door.server = std::move(*server);
+    unserved_.erase(key.str());
+  } else if (unserved_.insert(key.str()).second) {
+    kLog.warn("cannot open the health check node port of a Service", "service", key.str(), "port", door.port,
               "error", server.error().message());
+  }
 }
 
 void HealthPorts::close(const std::string& service) {
   auto door = doors_.extract(service);
-  if (!door) return;
+  unserved_.erase(service);
+  if (!door || !door.mapped().server) return;
   auto stop_server = [](std::unique_ptr<net::HttpServer> server) -> rt::Task<> { co_await server->stop(); };
   closing_.spawn("close a health port", stop_server(std::move(door.mapped().server)));
 }
@@ -71,7 +82,8 @@ rt::Task<> HealthPorts::answer(std::shared_ptr<net::Exchange> exchange, api::Key
 }
 
 rt::Task<> HealthPorts::stop() {
-  for (auto& [service, door] : doors_) co_await door.server->stop();
+  for (auto& [service, door] : doors_)
+    if (door.server) co_await door.server->stop();
   doors_.clear();
   co_await closing_.stop();
 }

@@ -26,16 +26,19 @@ TEST_CASE("a health port that is in use is tried again, and reports a proxy that
     served.endpoints.back().ready = served.endpoints.back().local = true;
     const api::Key key("ns", "web");
     ports.update(key, service, {served});
+    ports.set_proxy_healthy(true);
     CHECK(ports.unserved() == std::set<std::string>{"ns/web"});
     co_await other->stop();
     other.reset();
     ports.update(key, service, {served});
-    CHECK(ports.unserved().empty());
     net::ClientOptions options;
     options.base_url = "http://127.0.0.1:" + port;
     const auto client = net::make_http_client(loop, *clock, options, own_data()).value();
+    ports.set_proxy_healthy(false);
+    CHECK_FALSE((co_await client->stream(net::Request("GET", "/healthz"))).ok());  // it waits for the rules
     for (const bool healthy : {true, false}) {
       ports.set_proxy_healthy(healthy);
+      CHECK(ports.unserved().empty());
       const auto answer = co_await client->stream(net::Request("GET", "/healthz"));
       CHECK((answer.ok() ? (*answer)->head().status : 0) == (healthy ? 200 : 503));
     }

@@ -1,9 +1,8 @@
 """What Prometheus finds: every component's port, who may read it, and the metrics that dashboards ask for."""
 
-import http.client
-import urllib.request
+import socket
+import types
 
-from lab.client import Client
 from lab.cluster import must_be_ready
 from lab.fixture import OnSharedCluster, pod
 from lab.wait import eventually
@@ -62,10 +61,11 @@ class Monitoring(OnSharedCluster):
         return self.api.create(path, review)["status"]["token"]
 
     def ask(self, port, path, token=None):
-        credentials = self.cluster.credentials()
-        client = Client(self.cluster.host.address, port, credentials.with_token(token) if token else credentials.nobody())
-        self.addCleanup(client.close)
-        return client.request("GET", path)
+        """Returns the status and the body, as the node itself gets them."""
+        header = f"Authorization: Bearer {token}" if token else "Accept: */*"
+        curl = self.cluster.host.enter("curl", "-sk", "-w%{http_code}", "-H@-")
+        said = self.cluster.run_tool(curl, f"https://127.0.0.1:{port}{path}", stdin=header).stdout
+        return types.SimpleNamespace(status=int(said[-3:]), text=said[:-3])
 
     def proxy_says(self, path):
         """From the node itself: kube-proxy's metrics are for nobody else."""
@@ -114,10 +114,9 @@ class Monitoring(OnSharedCluster):
                 self.assertEqual(self.ask(port, "/api/v1/secrets", stranger).status, 403)
                 self.assertEqual(self.ask(port, "/healthz").text, "ok")
 
-    def test_the_proxy_tells_all_whether_it_works_and_the_node_alone_how(self):
-        with urllib.request.urlopen(f"http://{self.cluster.host.address}:{PROXY_HEALTH}/healthz", timeout=10) as answer:
-            self.assertEqual(answer.status, 200)
+    def test_the_ports_for_health_and_metrics_are_for_the_node_alone(self):
+        self.cluster.host.run("curl", "-sf", f"http://127.0.0.1:{PROXY_HEALTH}/healthz")
         self.assertEqual(self.proxy_says("/proxyMode"), "iptables")
-        connection = http.client.HTTPConnection(self.cluster.host.address, PROXY, timeout=10)
-        with self.assertRaises(ConnectionRefusedError):
-            connection.request("GET", "/metrics")
+        for port in (CONTROLLERS, SCHEDULER, PROXY, PROXY_HEALTH):
+            with self.subTest(port=port), self.assertRaises(ConnectionRefusedError):
+                socket.create_connection((self.cluster.host.address, port), 10).close()

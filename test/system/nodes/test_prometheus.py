@@ -34,12 +34,12 @@ scrape_configs:
   scheme: https
   tls_config: *tls
   authorization: *token
-  static_configs: [{{targets: ["{address}:10257"]}}]
+  static_configs: [{{targets: ["127.0.0.1:10257"]}}]
 - job_name: kube-scheduler
   scheme: https
   tls_config: *tls
   authorization: *token
-  static_configs: [{{targets: ["{address}:10259"]}}]
+  static_configs: [{{targets: ["127.0.0.1:10259"]}}]
 - job_name: kube-proxy
   static_configs: [{{targets: ["127.0.0.1:10249"]}}]
 """

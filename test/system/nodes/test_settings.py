@@ -138,12 +138,14 @@ class Addresses(OnSite):
     def test_the_ports_of_a_server_and_an_agent_are_at_their_bind_addresses(self):
         cluster = Cluster(fixture.lab, "bound").with_clock()
         self.addCleanup(cluster.host.end)
-        cluster.flags = ["--bind-address", cluster.host.address]
+        cluster.flags = ["--bind-address", cluster.host.address, "--kube-controller-manager-arg", "bind-address=0.0.0.0",
+                         "--kube-scheduler-arg", "bind-address=" + cluster.host.address,
+                         "--kube-proxy-arg", "healthz-bind-address=" + cluster.host.address]
         cluster.start()
         # The server cannot connect to this kubelet, so it needs the tunnel.
         self.host.run("iptables", "-A", "INPUT", "-i", "eth0", "-p", "tcp", "--dport", "10250", "-j", "REJECT")
         Agent(cluster, self.host, ["--bind-address", self.host.address]).start()
-        for host, ports in ((cluster.host, (6443, 10250, 10256, 10257, 10259)), (self.host, (10250, 10256))):
+        for host, ports in ((cluster.host, (6443, 10250, 10256, 10257, 10259)), (self.host, (10250,))):
             wanted = {port: host.address for port in ports}
             eventually(lambda: wanted.items() <= self.listeners(host).items(), 30, f"the ports of {host.name}")  # noqa: B023
             path = f"/api/v1/nodes/{host.name}/proxy/healthz"
