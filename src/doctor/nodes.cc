@@ -15,7 +15,7 @@ using api::Json;
 
 namespace {
 
-Finding not_ready(const Cluster& cluster, const Json& node) {
+Finding not_ready(const Cluster& cluster, const Events& warnings, const Json& node) {
   const Json* ready = api::find_condition(node, "Ready");
   const std::string since =
       ready == nullptr ? "" : for_how_long(seconds_since(cluster, *ready, "lastTransitionTime"));
@@ -24,6 +24,13 @@ Finding not_ready(const Cluster& cluster, const Json& node) {
     return {about("node", node), "NotReady",
             "no heartbeat received" + since + ": the node is down or cannot reach the servers",
             inspect(AdviceStep::show_status()).on("that machine")};
+  if (api::list(node, "spec.podCIDRs").empty() &&
+      warnings.newest(cluster.find("nodes", "", name_of(node)), "CIDRNotAvailable"))
+    return {
+        about("node", node), "NotReady",
+        "it is not ready" + since + ": the other nodes have all pod ranges of cluster-cidr, so it has none",
+        inspect("mk kubectl get nodes -o custom-columns=NAME:.metadata.name,RANGES:.spec.podCIDRs",
+                "then remove a node that is no longer used")};
   return {about("node", node), "NotReady",
           "it is not ready" + since + ": " + quoted_text(api::str(*ready, "message")),
           inspect(AdviceStep::show_log()).on("that machine")};
@@ -97,6 +104,7 @@ Findings unapplied_protections(const std::string& machine, std::string_view line
 Findings examine_nodes(const Cluster& cluster) {
   Findings out;
   const std::string_view release = release_of_servers(cluster);
+  const Events warnings(cluster, "warnings");
   for (const Json& node : items(cluster, "nodes")) {
     const std::string name = name_of(node), subject = about("node", node);
     const Json* unapplied = api::object(node, "metadata.annotations").if_contains(api::kUnappliedProtections);
@@ -108,7 +116,7 @@ Findings examine_nodes(const Cluster& cluster) {
       out.push_back({subject, "ReleaseSkipped", skipped_release_error("it", version, release).message(),
                      inspect("mk kubectl get nodes")});
     if (!api::condition_holds(node, "Ready")) {
-      out.push_back(not_ready(cluster, node));
+      out.push_back(not_ready(cluster, warnings, node));
       if (keeps_its_pods(cluster, node))
         out.push_back({subject, "EvictionsSuspended",
                        "its pods are not replaced, because too many nodes are unreachable",

@@ -48,6 +48,8 @@ TEST_CASE("network settings follow from the ranges, and nonsense is refused with
   instance::Options ports;
   ports.service_node_port_range = "40000-30000";
   CHECK(!instance::check_network(ports).ok());
+  ports.service_node_port_range = "0-32767";
+  CHECK(instance::check_network(ports).value().node_port_first == 1);
 }
 
 TEST_CASE("load balancers' addresses are nobody else's, as far as that can be known") {

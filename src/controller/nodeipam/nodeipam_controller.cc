@@ -103,9 +103,11 @@ rt::Task<Result<void>> NodeIpamController::reconcile(api::Key key) {
     const auto* earlier = of_family(offer, pieces.family());
     const auto range = earlier ? std::optional(*earlier) : pieces.take(wanted, in_use);
     if (!range) {
-      event(node, "Warning", "CIDRNotAvailable", "Node " + key.name + " status is now: CIDRNotAvailable");
-      co_return Error(Reason::kServiceUnavailable,
-                      "no part of --cluster-cidr is left; delete unused Nodes, or use smaller node ranges");
+      const std::string cause =
+          "no part of --cluster-cidr is left; delete unused Nodes, or use smaller node ranges";
+      event(node, "Warning", "CIDRNotAvailable",
+            "Node " + key.name + " status is now: CIDRNotAvailable: " + cause);
+      co_return Error(Reason::kServiceUnavailable, cause);
     }
     if (!earlier) offer.push_back(*range);
     ranges.push_back(*range);

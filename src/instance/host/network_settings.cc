@@ -167,10 +167,10 @@ Result<NetworkSettings> check_network(const Options& options) {
   const auto first = parse_int(std::string_view(range).substr(0, dash));
   const auto last =
       dash == std::string::npos ? std::nullopt : parse_int(std::string_view(range).substr(dash + 1));
-  if (!first || !last || *first < 1 || *last > 65535 || *first > *last)
+  if (!first || !last || *first < 0 || *last < 1 || *last > 65535 || *first > *last)
     return Error(Failure::kBadSetting,
                  "--service-node-port-range must be like 30000-32767, not \"" + range + "\"");
-  out.node_port_first = static_cast<int>(*first);
+  out.node_port_first = std::max(static_cast<int>(*first), 1);  // kube-apiserver accepts 0, which is no port
   out.node_port_last = static_cast<int>(*last);
   MK_ASSIGN(out.load_balancer_pool, read_pool(options, out));
   if (!options.virtual_ip.empty()) {

@@ -67,6 +67,7 @@ NodeAgent::NodeAgent(Context& context, std::function<void()> news_for_pods)
       if (api::pod_ranges(after) != api::pod_ranges(node_)) want_status();
       node_ = after;
       register_at_.reset();
+      report_missing_taints();
       if (context_.options.see_node) context_.options.see_node(after);
     }
     // A Node that was drained first is meant to go, and its machine may be switched off only later.
@@ -146,6 +147,26 @@ rt::Task<Result<void>> NodeAgent::register_once(api::Object wanted) {
   if (!created.ok()) co_return std::move(created).error();
   node_ = *created;
   co_return ok();
+}
+
+// As in Kubernetes, only an administrator changes the taints of a Node that exists.
+void NodeAgent::report_missing_taints() const {
+  for (const std::string& wanted : context_.options.node_taints) {
+    const auto is_it = [&](corev1::Taint each) {
+      return wanted == fmt::format("{}={}:{}", each.key(), each.value(), each.effect().text()) ||
+             (each.value().empty() && wanted == fmt::format("{}:{}", each.key(), each.effect().text()));
+    };
+    if (corev1::Node(node_).spec().taints().find_if(is_it))
+      taint_problems_.resolve(wanted);
+    else
+      taint_problems_.report(
+          wanted,
+          {"", "SettingUnsupported",
+           fmt::format(
+               "the Node lacks the taint {0}, because node-taint applies only when a node registers. Run "
+               "`kubectl taint --overwrite node {1} {0}`, or remove it from the setting",
+               shell_word(wanted), context_.options.node_name)});
+  }
 }
 
 void NodeAgent::start_trial(rt::Group& group) {

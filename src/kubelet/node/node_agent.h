@@ -7,6 +7,7 @@
 
 #include "context/context.h"
 #include "machine/node_facts.h"
+#include "mk/base/problems.h"
 #include "mk/base/retried_work.h"
 #include "mk/rt/event.h"
 #include "mk/rt/group.h"
@@ -38,6 +39,7 @@ class NodeAgent {
   std::function<bool()> has_former_addresses;  // of pods that must be recreated in the present range
 
  private:
+  void report_missing_taints() const;
   rt::Task<Result<void>> register_once(api::Object wanted);
   rt::Task<> run_trial();
   rt::Task<> run_disk_check();
@@ -57,6 +59,7 @@ class NodeAgent {
   NodeFacts facts_;
   client::Informer nodes_;
   NetworkMonitor network_monitor_;
+  ProblemReporter taint_problems_;
   api::Object node_;         // our own, newest
   std::string lease_owner_;  // the Node's uid when the whole Lease was last written
   rt::Event changed_, status_wanted_;

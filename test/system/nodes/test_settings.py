@@ -1,6 +1,8 @@
 """Settings agree with the cluster and with the machine, or mk says what to change."""
 
 import os
+import re
+import shlex
 import shutil
 import sys
 import unittest
@@ -150,6 +152,18 @@ class Addresses(OnSite):
             eventually(lambda: wanted.items() <= self.listeners(host).items(), 30, f"the ports of {host.name}")  # noqa: B023
             path = f"/api/v1/nodes/{host.name}/proxy/healthz"
             cluster.clock.hurry(lambda: cluster.api.request("GET", path).text == "ok", 30, "its kubelet")  # noqa: B023
+
+    def test_a_taint_that_is_set_after_the_registration_is_reported_with_its_command(self):
+        def notes():
+            return re.findall("`kubectl (taint .*?)`", self.site.mk("doctor", "-o", "json", check=False).stdout)
+
+        self.site.start()
+        eventually(lambda: self.site.kubectl("get", "nodes", "-o", "name"), 30, "the Node")
+        self.site.server.stop()
+        self.settings["node-taint"] = ["only=cameras:NoSchedule"]
+        self.site.start()
+        self.site.kubectl(*shlex.split(eventually(notes, 30, "the note")[0]))
+        eventually(lambda: not notes(), 30, "the end of the note")
 
     def test_a_first_start_is_refused_in_the_network_of_the_machine(self):
         self.host.run("ip", "addr", "add", "10.42.0.1/24", "dev", "eth0")
