@@ -99,6 +99,7 @@ MANAGED_KEYS = {
     "mk.io/node-password": ("Secret type", "binds a node name to its machine"),
     "mk.io/bridge-address": ("annotation of the gateway's EndpointSlices", "the gateway's address in the pod network"),
     "mk.io/proxy-protocol": ("annotation of the gateway's EndpointSlices", "the setting `proxy-protocol`, for relays"),
+    "mk.io/closed-ports": ("annotation of the gateway's EndpointSlices", "the ports that only the cluster may use, for relays"),
     "mk.io/wanted-ports": ("annotation of the gateway's EndpointSlices", "the ports that spare ones replace, for relays"),
     "mk.io/entry-points": ("annotation of the Service `mk-gateway`", "the ports that the gateway has added for entry points"),
     "mk.io/web-port-owners": ("annotation of the gateway's EndpointSlices",

@@ -1,5 +1,7 @@
 #include "mk/api/gateway_service.h"
 
+#include <algorithm>
+
 #include "mk/api/nodes.h"
 #include "mk/api/views/discoveryv1.h"
 #include "mk/base/strings.h"
@@ -15,6 +17,7 @@ std::vector<GatewayPort> gateway_ports_of(const Object& slice) {
     for (const std::string_view item : split(slice.annotation(kWantedPortsAnnotation), ','))
       if (item.starts_with(port.name + "="))
         port.wanted = static_cast<int>(parse_int(item.substr(port.name.size() + 1)).value_or(0));
+    port.is_closed = std::ranges::count(split(slice.annotation(kClosedPortsAnnotation), ','), port.name) > 0;
     if (port.wanted > 0 && port.wanted <= 65535) out.push_back(std::move(port));
   }
   return out;

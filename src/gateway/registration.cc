@@ -115,7 +115,7 @@ void Registration::refresh(api::Object service, std::vector<api::Object> slices)
 }
 
 void Registration::add_to(Table& table) {
-  proxy_protocol_ = ranges_text(table.edge.proxy_protocol);
+  proxy_protocol_ = table.options.proxy_protocol_text();
   port_owners_ = join(table.port_owners, ",");
   if (!options_.has_bridge) return;
   const auto own = api::bridge_addresses(node_);
@@ -167,14 +167,17 @@ api::Object Registration::own_slice(IpFamily family) const {
   if (!plain) return {};
   const auto bridges = api::bridge_addresses(node_);
   const IpAddress* bridge = options_.has_bridge ? of_family(bridges, family) : nullptr;
-  std::vector<std::string> wanted;
-  for (const Binding& each : bindings_)
+  std::vector<std::string> wanted, closed;
+  for (const Binding& each : bindings_) {
     if (each.port != each.wanted) wanted.push_back(fmt::format("{}={}", each.name, each.wanted));
+    if (each.only_for) closed.push_back(each.name);
+  }
   api::Draft<api::discoveryv1::EndpointSlice> slice(plain);
   const auto annotations = slice.metadata().annotations();
   annotations[api::kBridgeAddressAnnotation].set(bridge == nullptr ? "" : bridge->str());
   annotations[api::kProxyProtocolAnnotation].set(proxy_protocol_);
   if (!wanted.empty()) annotations[api::kWantedPortsAnnotation].set(join(wanted, ","));
+  if (!closed.empty()) annotations[api::kClosedPortsAnnotation].set(join(closed, ","));
   if (!port_owners_.empty()) annotations[api::kWebPortOwnersAnnotation].set(port_owners_);
   if (!local_hosts_.empty()) annotations[api::kLocalNamesAnnotation].set(local_hosts_);
   if (!findings_.empty()) annotations[kFindingsAnnotation].set(findings_);

@@ -29,6 +29,7 @@ void add_relayed_port(const api::GatewayPort& port, const std::vector<const api:
           bridge && each.name == port.name && each.is_udp == port.is_udp)
         endpoints.push_back(endpoint_text(bridge->str(), each.port));
   table.bindings.push_back({{door, door == kHttpsPort}, "", port.wanted});
+  if (port.is_closed) table.bindings.back().only_for.emplace();
   Route& tunnel = table.tunnels.emplace_back();
   tunnel.ports = {door};
   Backend& backend = tunnel.backends.emplace_back();
@@ -47,7 +48,7 @@ Table relay_table(const api::GatewayView& view, const GatewayOptions& options) {
   Table table;
   if (gateways.empty()) return table;
   table.sources = sources_in(options.cluster_ranges, view.listeners);
-  table.edge.proxy_protocol = ip_ranges(gateways.front()->proxy_protocol);
+  table.options.read_proxy_protocol(gateways.front()->proxy_protocol);
   std::set<std::string> names;  // a gateway of an earlier release has no entry points
   for (const auto* gateway : gateways)
     for (const api::GatewayPort& each : gateway->ports)

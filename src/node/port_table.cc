@@ -128,7 +128,8 @@ void PortTable::write_note() {
                each.field() + std::string(each.has_endpoints ? "" : ", without endpoints")},
               each.addresses, each.is_pooled);
   for (const gateway::SocketPort each : gateway_)
-    add(sockets, {protocol_of(each), each.number, "the gateway", "Ingresses and routes"}, published_);
+    add(sockets, {protocol_of(each), each.number, "the gateway", "Ingresses and routes"},
+        each.is_closed ? IpSet(ip_ranges("127.0.0.0/8,::1/128")) : published_);
   for (const auto& [pod, ports] : pods_)
     for (const PodPort& each : ports)
       add(each.is_own_socket ? sockets : rules,
@@ -162,9 +163,12 @@ void PortTable::check_frontend(const api::Key& service, const proxy::Frontend& f
         fmt::format("the Service {} does not answer on this node at {}, which is outside publish-addresses",
                     service.str(), where()),
         "then change the setting, or the Service's addresses");
-  const gateway::SocketPort port{frontend.port, frontend.protocol == "udp"};
+  const auto is_its_port = [&frontend](gateway::SocketPort each) {
+    return each.number == frontend.port && protocol_of(each) == frontend.protocol;
+  };
   // The gateway reports the loss of its own ports.
-  if (!frontend.addresses.contains(address) || !frontend.may_hide || std::ranges::count(gateway_, port) > 0)
+  if (!frontend.addresses.contains(address) || !frontend.may_hide ||
+      std::ranges::any_of(gateway_, is_its_port))
     return;
   for (const netlink::Listener& each : listeners)
     if (each.port == frontend.port && each.protocol == frontend.protocol && each.answers_at(address))

@@ -16,6 +16,7 @@ inline constexpr char kGatewayNamespace[] = "kube-system", kGatewayService[] = "
 inline constexpr char kBridgeAddressAnnotation[] = "mk.io/bridge-address";
 inline constexpr char kProxyProtocolAnnotation[] = "mk.io/proxy-protocol";
 inline constexpr char kWantedPortsAnnotation[] = "mk.io/wanted-ports";  // "web=80", where it has a spare one
+inline constexpr char kClosedPortsAnnotation[] = "mk.io/closed-ports";  // "web": only for the cluster
 // While hosts are reserved: the only namespaces whose load balancers may take the ports 80 and 443 of nodes.
 inline constexpr char kWebPortOwnersAnnotation[] = "mk.io/web-port-owners";
 // A load balancer with this annotation never gets the nodes' addresses.
@@ -35,8 +36,9 @@ std::vector<IpAddress> bridge_addresses(const Object& node);
 struct GatewayPort {
   std::string name;
   bool is_udp = false;
-  int port = 0;    // of this gateway
-  int wanted = 0;  // of the settings, at which relays listen
+  int port = 0;            // of this gateway
+  int wanted = 0;          // of the settings, at which relays listen
+  bool is_closed = false;  // to clients outside the cluster
 };
 
 struct GatewayEndpoint {
@@ -44,7 +46,7 @@ struct GatewayEndpoint {
   IpAddress address;                // of the node
   std::optional<IpAddress> bridge;  // absent with CNI plugins
   bool ready = false;
-  std::string proxy_protocol;  // the gateway's setting of that name
+  std::string proxy_protocol;  // "CIDR" for both web ports, or "web=CIDR" for one
   std::vector<GatewayPort> ports = {};
 };
 std::vector<GatewayEndpoint> gateway_endpoints(const std::vector<Object>& slices);

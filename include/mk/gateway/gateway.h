@@ -17,6 +17,7 @@ namespace mk::gateway {
 struct SocketPort {
   int number = 0;
   bool is_udp = false;
+  bool is_closed = false;  // to clients outside the cluster
 
   auto operator<=>(const SocketPort&) const = default;
 };

@@ -42,8 +42,10 @@ constexpr ChartValue kChartValues[] = {
     {R"(entrypoints\.web\.forwardedheaders\.insecure)", "http-proxies", "0.0.0.0/0,::/0"},
     {R"(entrypoints\.websecure\.forwardedheaders\.trustedips)", "https-proxies"},
     {R"(entrypoints\.websecure\.forwardedheaders\.insecure)", "https-proxies", "0.0.0.0/0,::/0"},
-    {R"(entrypoints\.web(secure)?\.proxyprotocol\.trustedips)", "proxy-protocol"},
-    {R"(entrypoints\.web(secure)?\.proxyprotocol\.insecure)", "proxy-protocol", "0.0.0.0/0,::/0"},
+    {R"(entrypoints\.web\.proxyprotocol\.trustedips)", "http-proxy-protocol"},
+    {R"(entrypoints\.web\.proxyprotocol\.insecure)", "http-proxy-protocol", "0.0.0.0/0,::/0"},
+    {R"(entrypoints\.websecure\.proxyprotocol\.trustedips)", "https-proxy-protocol"},
+    {R"(entrypoints\.websecure\.proxyprotocol\.insecure)", "https-proxy-protocol", "0.0.0.0/0,::/0"},
     {R"(entrypoints\.web\.(http\.)?middlewares)", "http-middlewares"},
     {R"(entrypoints\.websecure\.(http\.)?middlewares)", "https-middlewares"},
     {R"(logs\.access\.enabled|accesslog(\.enabled)?)", "access-log"},
@@ -72,15 +74,16 @@ Result<void> apply_setting(const std::string& name, const std::string& value, Se
                                                 {"external-names", &out.follows_external_names},
                                                 {"cross-namespace", &out.crosses_namespaces}};
   const std::map<std::string_view, std::vector<IpRange>*> ranges{
-      {"trusted-proxies", &out.options.trusted_proxies},
-      {"proxy-protocol", &out.proxy_protocol},
-      {"metrics-clients", &out.options.metrics_clients}};
+      {"trusted-proxies", &out.options.trusted_proxies}, {"metrics-clients", &out.options.metrics_clients}};
   if (flags.contains(name)) {
     if (!parse_boolean(value)) return invalid("the value must be true or false");
     *flags.at(name) = *parse_boolean(value);
   } else if (ranges.contains(name)) {
     MK_ASSIGN(*ranges.at(name), parse_ranges(split_list(value)));
     if (name == "trusted-proxies") out.options.http_proxies = out.options.https_proxies = {};
+  } else if (name == "proxy-protocol") {
+    MK_ASSIGN(const auto proxies, parse_ranges(split_list(value)));
+    out.options.proxy_protocol = {{kHttpPort, proxies}, {kHttpsPort, proxies}};
   } else if (name == "namespace-isolation") {
     out.enforces_isolation = value != "warn";
     if (value != "warn" && value != "enforce")
@@ -192,6 +195,8 @@ void take_port_settings(const api::Object& config, std::map<std::string, std::st
   out.https_middlewares = take("https-middlewares");
   out.options.http_proxies = take_ranges("http-proxies");
   out.options.https_proxies = take_ranges("https-proxies");
+  out.options.proxy_protocol = {{kHttpPort, take_ranges("http-proxy-protocol")},
+                                {kHttpsPort, take_ranges("https-proxy-protocol")}};
 }
 
 void restrict_ports(const ChartPorts& ports, const UnappliedValues& unapplied, Settings& out) {

@@ -39,7 +39,6 @@ struct Settings {
   int http_port = kHttpPort, https_port = kHttpsPort;  // of the sockets
   std::vector<EntryPoint> entry_points;
   bool gives_own_addresses = false;  // to the Gateways that request no address too
-  std::vector<IpRange> proxy_protocol;
   api::Key default_certificate;
   std::vector<std::string> middlewares;                          // for every Ingress and IngressRoute
   std::vector<std::string> http_middlewares, https_middlewares;  // the same, for one port

@@ -10,13 +10,21 @@
 namespace mk::gateway {
 namespace {
 
+void close_socket(int port, Translation& translation) {
+  std::vector<IpRange> nodes;
+  for (const IpAddress& each : translation.environment.node_addresses) nodes.push_back(IpSet::only(each));
+  for (Binding& each : translation.table.bindings)
+    if (each.door.port == port) each.only_for = IpSet(nodes).ranges();
+}
+
 void add_client_limit(const api::Object& source, ClientLimit limit, Translation& translation) {
   std::vector<IpRange>& ranges = limit.admitted;
+  if (ranges.empty() || space_of(limit.port) == kUdpEntryPoints) close_socket(limit.port, translation);
   const Environment& environment = translation.environment;
   ranges.insert(ranges.end(), environment.cluster_ranges.begin(), environment.cluster_ranges.end());
   for (const IpRange& each : ip_ranges("127.0.0.0/8,::1/128")) ranges.push_back(each);
   for (const IpAddress& each : environment.node_addresses) ranges.push_back(IpSet::only(each));
-  if (limit.port == kHttpsPort && !translation.settings.proxy_protocol.empty())
+  if (!translation.settings.options.proxy_protocol_at(limit.port).empty())
     translation.note(source, Diagnostic::Kind::kRefused,
                      "mk's gateway limits clients by the address in a PROXY header, and not by that of the "
                      "proxy. Add the clients behind the proxy to loadBalancerSourceRanges");
@@ -43,25 +51,17 @@ void add_limits_of_service(Translation& translation) {
     add_client_limit(service, {each.door.port, ranges.ok() ? *ranges : std::vector<IpRange>()}, translation);
 }
 
-// A relay has one list for both ports, and must not take a PROXY header from a client that neither admits.
-void limit_proxy_protocol(Table& table) {
-  std::vector<IpRange> either;
-  for (const int port : {kHttpPort, kHttpsPort}) {
-    const std::vector<IpRange> proxies = table.options.admitted_of(port, table.edge.proxy_protocol);
-    either.insert(either.end(), proxies.begin(), proxies.end());
-  }
-  table.edge.proxy_protocol = IpSet(std::move(either)).ranges();
-}
-
 }  // namespace
 
 void limit_clients(Translation& translation) {
   const Settings& settings = translation.settings;
-  for (const int port : settings.closed_ports) translation.table.options.limits.push_back({port, {}});
+  for (const int port : settings.closed_ports) {
+    close_socket(port, translation);
+    translation.table.options.limits.push_back({port, {}});
+  }
   for (const ClientLimit& each : settings.chart_limits)
     add_client_limit(settings.chart_config, each, translation);
   add_limits_of_service(translation);
-  if (!translation.table.options.limits.empty()) limit_proxy_protocol(translation.table);
 }
 
 }  // namespace mk::gateway

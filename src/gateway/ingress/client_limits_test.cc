@@ -25,11 +25,10 @@ TEST_CASE("a client must pass the limits of the chart and of the Service, which 
   for (const char* client : {"192.0.2.200", "fe80::1%eth0"})
     CHECK((options().admits(kHttpPort, client) && !options().admits(kHttpsPort, client)));
   for (const char* client : {"198.51.100.2", ""}) CHECK_FALSE(options().admits(kHttpPort, client));
-  environment.settings.proxy_protocol = ip_ranges("0.0.0.0/0");
-  Table for_relays;
-  add_ingresses({}, world, for_relays, environment);
-  CHECK(net::is_in_ranges("192.0.2.1", for_relays.edge.proxy_protocol));
-  CHECK_FALSE(net::is_in_ranges("198.51.100.2", for_relays.edge.proxy_protocol));
+  environment.settings.options.read_proxy_protocol("0.0.0.0/0");
+  CHECK(options().proxy_protocol_text() ==
+        "web=10.42.0.0/16,web=127.0.0.0/8,web=192.0.2.0/24,web=198.51.100.1/32,"
+        "websecure=10.42.0.0/16,websecure=127.0.0.0/8,websecure=192.0.2.0/25,websecure=198.51.100.1/32");
   environment.settings.closed_ports = {kHttpPort};
   CHECK_FALSE(options().admits(kHttpPort, "10.42.3.4"));
 }

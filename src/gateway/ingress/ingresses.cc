@@ -368,7 +368,6 @@ void apply_settings(const Settings& settings, Table& out) {
                            settings.trusted_namespaces.end());
   }
   out.options = settings.options;
-  out.edge.proxy_protocol = settings.proxy_protocol;
   if (std::ranges::count(out.doors, out.options.metrics_port, &Door::port) > 0) out.options.metrics_port = 0;
   if (out.options.metrics_port != 0) out.doors.push_back({out.options.metrics_port, false});
 }

@@ -42,23 +42,44 @@ void accept_range(const IpRange& range, PacketEnd end, FilterProgram& out) {
   accept_if(tests, out);
 }
 
+constexpr sock_filter kDropPacket{BPF_RET | BPF_K, 0, 0, 0};
+
+void accept_cluster(const std::vector<IpRange>& cluster, FilterProgram& out) {
+  constexpr std::uint32_t kLoopbackIndex = 1;
+  accept_if({{SKF_AD_OFF + SKF_AD_IFINDEX, UINT32_MAX, kLoopbackIndex}}, out);
+  for (const IpRange& each : cluster) accept_range(each, PacketEnd::kSource, out);
+}
+
+// What the program has accepted so far must also pass the instructions that follow.
+void require_also(FilterProgram& out) {
+  out.push_back(kDropPacket);
+  for (std::size_t i = 0; i < out.size(); ++i)
+    if (out[i].code == kDropPacket.code && out[i].k != 0)
+      out[i] = {BPF_JMP | BPF_JA, 0, 0, static_cast<std::uint32_t>(out.size() - i - 1)};
+}
+
 }  // namespace
 
 Result<void> limit_addresses(const UniqueFd& socket, const IpSet& published,
-                             const std::vector<IpRange>& cluster) {
-  if (published == IpSet::all()) {
+                             const std::vector<IpRange>& cluster,
+                             const std::optional<std::vector<IpRange>>& only_for) {
+  if (published == IpSet::all() && !only_for) {
     const int unused = 0;
     ::setsockopt(socket.get(), SOL_SOCKET, SO_DETACH_FILTER, &unused, sizeof unused);  // it may have none
     return ok();
   }
-  constexpr std::uint32_t kLoopbackIndex = 1;
   FilterProgram program;
-  accept_if({{SKF_AD_OFF + SKF_AD_IFINDEX, UINT32_MAX, kLoopbackIndex}}, program);
-  for (const IpRange& each : published.ranges()) accept_range(each, PacketEnd::kDestination, program);
-  for (const IpRange& each : cluster)
-    for (const PacketEnd end : {PacketEnd::kSource, PacketEnd::kDestination})
-      accept_range(each, end, program);
-  program.push_back({BPF_RET | BPF_K, 0, 0, 0});
+  if (only_for) {
+    accept_cluster(cluster, program);
+    for (const IpRange& each : *only_for) accept_range(each, PacketEnd::kSource, program);
+    require_also(program);
+  }
+  accept_cluster(cluster, program);
+  for (const auto* ranges : {&published.ranges(), &cluster})
+    for (const IpRange& each : *ranges) accept_range(each, PacketEnd::kDestination, program);
+  program.push_back(kDropPacket);
+  if (program.size() > BPF_MAXINSNS)
+    return Error(Reason::kInvalid, "its socket would need too long a filter");
   const sock_fprog filter{static_cast<std::uint16_t>(program.size()), program.data()};
   if (::setsockopt(socket.get(), SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof filter) != 0)
     return sys_error("limit", "the socket to --publish-addresses");

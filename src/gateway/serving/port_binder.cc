@@ -32,12 +32,19 @@ Result<UniqueFd> PortBinder::open(Key key) {
   return Error(Reason::kConflict, "another program has it" + (program.empty() ? "" : " (" + program + ")"));
 }
 
-Result<void> PortBinder::claim(Key key, Sockets& claimed) {
+Result<void> PortBinder::claim(int port, const Binding& binding, Sockets& claimed) {
+  const Key key(port, binding.is_udp());
   if (claimed.contains(key)) return Error(Reason::kConflict, "the gateway uses it for something else");
   if (const std::string pod = options_.pod_with({key.first, key.second}); !pod.empty())
     return Error(Reason::kConflict, "the pod " + pod + " has it");
   MK_ASSIGN(UniqueFd socket, open(key));
-  MK_TRY(limit_addresses(socket, options_.published(), options_.cluster_ranges));
+  // The kernel limits the size of a filter. Without it, the process still refuses the clients of a closed
+  // port.
+  if (binding.only_for &&
+      limit_addresses(socket, options_.published(), options_.cluster_ranges, binding.only_for).ok())
+    closed_.insert(key);
+  else
+    MK_TRY(limit_addresses(socket, options_.published(), options_.cluster_ranges));
   claimed.emplace(key, std::move(socket));
   return ok();
 }
@@ -47,14 +54,14 @@ int PortBinder::claim_spare(const Binding& binding, Sockets& claimed) {
   constexpr int kAttempts = 64;
   const int door = binding.door.port;
   if (const auto before = spares_.find(door);
-      before != spares_.end() && claim({before->second, binding.is_udp()}, claimed).ok())
+      before != spares_.end() && claim(before->second, binding, claimed).ok())
     return before->second;
   const auto first =
       is_web_port(door) ? door : static_cast<int>(hash64(std::to_string(door), 0) % api::kGatewaySparePorts);
   for (int attempt = 0; attempt < kAttempts; ++attempt) {
     const Key key(api::kFirstGatewaySparePort + (first + attempt) % api::kGatewaySparePorts,
                   binding.is_udp());
-    if (!sockets_.contains(key) && claim(key, claimed).ok()) return key.first;
+    if (!sockets_.contains(key) && claim(key.first, binding, claimed).ok()) return key.first;
   }
   return 0;
 }
@@ -62,9 +69,10 @@ int PortBinder::claim_spare(const Binding& binding, Sockets& claimed) {
 void PortBinder::bind(std::vector<Binding>& bindings) {
   Sockets claimed;
   std::map<int, int> spares;
+  closed_.clear();
   for (Binding& each : bindings) {
     if (each.wanted != 0) {
-      const auto bound = claim({each.wanted, each.is_udp()}, claimed);
+      const auto bound = claim(each.wanted, each, claimed);
       each.port = bound.ok() ? each.wanted : 0;
       each.error = bound.ok() ? "" : bound.error().message();
     }
@@ -77,8 +85,9 @@ void PortBinder::bind(std::vector<Binding>& bindings) {
   spares_ = std::move(spares);
   inherited_.clear();
   std::vector<SocketPort> ports;
-  ports.reserve(sockets_.size());
-  for (const auto& [key, socket] : sockets_) ports.push_back({key.first, key.second});
+  for (const Binding& each : bindings)
+    if (each.port != 0)
+      ports.push_back({each.port, each.is_udp(), closed_.contains({each.port, each.is_udp()})});
   options_.see_ports(std::move(ports));
 }
 

@@ -2,6 +2,7 @@
 
 #include <functional>
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -33,7 +34,7 @@ class PortBinder {
   using Sockets = std::map<Key, UniqueFd>;
 
   Result<UniqueFd> open(Key key);
-  Result<void> claim(Key key, Sockets& claimed);
+  Result<void> claim(int port, const Binding& binding, Sockets& claimed);
   int claim_spare(const Binding& binding, Sockets& claimed);
 
   rt::Loop& loop_;
@@ -41,6 +42,7 @@ class PortBinder {
   const std::function<void()> evict_;
   std::vector<UniqueFd> inherited_;
   Sockets sockets_;
+  std::set<Key> closed_;       // the sockets that drop the packets of outside clients
   std::map<int, int> spares_;  // by the port of a door
 };
 

@@ -212,8 +212,7 @@ class Answering {
     if (space_of(port) == kTcpEntryPoints) return {table.relays, table.edge.hosts, {}};
     if (!is_web_port(port)) return {};
     net::EdgeOptions out = table.edge;
-    // A client that is not admitted must not name another address for itself.
-    out.proxy_protocol = table.options.admitted_of(port, out.proxy_protocol);
+    out.proxy_protocol = table.options.proxy_protocol_at(port);
     out.proxy_protocol.insert(out.proxy_protocol.end(), table.relays.begin(), table.relays.end());
     return out;
   }

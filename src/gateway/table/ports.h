@@ -1,8 +1,12 @@
 #pragma once
 
 #include <compare>
+#include <optional>
 #include <string>
 #include <vector>
+
+#include <vector>
+#include "mk/base/ip.h"
 
 #include "mk/base/ip.h"
 
@@ -63,6 +67,9 @@ struct Binding {
   int wanted = 0;          // 0: any spare port
   int port = 0;            // 0: it has no socket
   std::string error = {};  // why it does not have the port that it wants
+  // Present if the port is closed: besides the machine itself and the cluster's ranges, only these may
+  // connect.
+  std::optional<std::vector<IpRange>> only_for = {};
 
   bool is_udp() const { return space_of(door.port) == kUdpEntryPoints; }
 };

@@ -295,10 +295,30 @@ bool Options::admits(int port, std::string_view client) const {
   });
 }
 
-std::vector<IpRange> Options::admitted_of(int port, std::vector<IpRange> clients) const {
+std::vector<IpRange> Options::proxy_protocol_at(int port) const {
+  const auto found = proxy_protocol.find(port);
+  if (found == proxy_protocol.end()) return {};
+  IpSet out(found->second);
   for (const ClientLimit& each : limits)
-    if (each.port == port) clients = IpSet(std::move(clients)).intersection(IpSet(each.admitted)).ranges();
-  return clients;
+    if (each.port == port) out = out.intersection(IpSet(each.admitted));
+  return out.ranges();
+}
+
+std::string Options::proxy_protocol_text() const {
+  const std::vector<IpRange> http = proxy_protocol_at(kHttpPort), https = proxy_protocol_at(kHttpsPort);
+  if (http == https) return ranges_text(http);
+  std::vector<std::string> items;
+  for (const IpRange& each : http) items.push_back("web=" + each.str());
+  for (const IpRange& each : https) items.push_back("websecure=" + each.str());
+  return join(items, ",");
+}
+
+void Options::read_proxy_protocol(std::string_view text) {
+  for (const std::string_view item : split(text, ',')) {
+    const auto range = IpRange::parse(item.substr(item.find('=') + 1));
+    if (range && !item.starts_with("websecure=")) proxy_protocol[kHttpPort].push_back(*range);
+    if (range && !item.starts_with("web=")) proxy_protocol[kHttpsPort].push_back(*range);
+  }
 }
 
 void Table::bind_doors() {

@@ -205,10 +205,15 @@ struct Options {
   bool redirects_permanently = true;
   std::vector<ClientLimit> limits = {};                        // a client must pass all that are for its port
   std::vector<IpRange> http_proxies = {}, https_proxies = {};  // trusted at that port of Ingresses alone
+  std::map<int, std::vector<IpRange>> proxy_protocol = {};     // by web port: who may send a PROXY header
 
   bool trusts(int port, std::string_view proxy) const;
   bool admits(int port, std::string_view client) const;
-  std::vector<IpRange> admitted_of(int port, std::vector<IpRange> clients) const;
+  // A client that is not admitted must not name another address for itself, so it is left out.
+  std::vector<IpRange> proxy_protocol_at(int port) const;
+  // Items "CIDR" are for both ports, and "web=CIDR" or "websecure=CIDR" for one.
+  std::string proxy_protocol_text() const;
+  void read_proxy_protocol(std::string_view text);
 };
 
 // All that the process which answers requests is told.

@@ -177,7 +177,7 @@ JsonObject options_object(const Table& table) {
           {"redirect", table.options.redirects_to_https},
           {"log", table.options.logs_requests},
           {"metricsPort", table.options.metrics_port},
-          {"proxyProtocol", api::text(ranges_text(table.edge.proxy_protocol))},
+          {"proxyProtocol", api::text(table.options.proxy_protocol_text())},
           {"relays", api::text(ranges_text(table.relays))},
           {"sources", api::text(ranges_text(table.sources))},
           {"hosts", std::move(hosts)},
@@ -197,7 +197,7 @@ void read_options(const Json& json, Table& out) {
         {static_cast<int>(api::num(each, "port")), ip_ranges(api::str(each, "admitted"))});
   out.sources = ip_ranges(api::str(json, "sources"));
   out.relays = ip_ranges(api::str(json, "relays"));
-  out.edge.proxy_protocol = ip_ranges(api::str(json, "proxyProtocol"));
+  out.options.read_proxy_protocol(api::str(json, "proxyProtocol"));
   for (const Json& each : api::list(json, "hosts"))
     out.edge.hosts[string_at(each, "host")] = {{api::flag(each, "tls13"), string_at(each, "ciphers")},
                                                api::flag(each, "asks")};

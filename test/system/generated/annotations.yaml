@@ -125,6 +125,7 @@ Endpoints: &endpoints
     mk.io/bridge-address: addresses
     mk.io/peer-ports: number
     mk.io/proxy-protocol: cidrs
+    mk.io/closed-ports: text
     mk.io/wanted-ports: ["web=81", "web=0,websecure=x", "="]
 EndpointSlice: *endpoints
 Pod:

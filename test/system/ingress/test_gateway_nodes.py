@@ -104,6 +104,15 @@ class Relays(WithIngress):
         self.addCleanup(self.api.delete, maps + "/mk-gateway")
         self.sees_visitor(self.agent.host.address, "--haproxy-protocol")
 
+    def test_a_relay_follows_the_charts_values_for_each_port(self):
+        configs = "/apis/helm.cattle.io/v1/namespaces/kube-system/helmchartconfigs"
+        ports = {"web": {"expose": {"default": False}}, "websecure": {"proxyProtocol": {"trustedIPs": [self.visitor.address]}}}
+        self.api.create(configs, {"metadata": {"name": "traefik"}, "spec": {"values": {"ports": ports}}})
+        self.addCleanup(self.sees_visitor, self.agent.host.address)
+        self.addCleanup(self.api.delete, configs + "/traefik")
+        self.sees_visitor(self.agent.host.address, "--haproxy-protocol", scheme="https")
+        eventually(lambda: self.ask(self.agent.host.address, "-w%{time_connect}") == "0.000000", 30, "a closed port")
+
     def test_the_service_takes_pool_addresses_and_keeps_the_clients_address(self):
         eventually(lambda: self.api.get(SERVICE))
         spec = self.api.patch("merge", SERVICE, {"spec": {"type": "LoadBalancer"}})["spec"]
