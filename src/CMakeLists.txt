@@ -10,6 +10,7 @@ add_subdirectory(store)
 add_subdirectory(net)
 add_subdirectory(netlink)
 add_subdirectory(compat)
+add_subdirectory(policyrules)
 add_subdirectory(host)
 # floor 3
 add_subdirectory(doctor)

@@ -1,1 +1,2 @@
-mk_room(doctor FLOOR 3 USES base rt api pki compat SMALL)
+mk_room(doctor FLOOR 3 USES base rt api pki compat policyrules SMALL
+  BY_PATH policies.cc route_backends.cc)

@@ -9,6 +9,7 @@
 #include "mk/api/views/networkingv1.h"
 #include "mk/base/strings.h"
 #include "mk/pki/certificate.h"
+#include "route_backends.h"
 #include "rules.h"
 
 namespace mk::doctor {
@@ -17,16 +18,7 @@ using api::Json;
 
 namespace {
 
-using Backend = api::networkingv1::IngressServiceBackend;
-
-std::vector<Backend> backends_of(api::networkingv1::Ingress ingress) {
-  std::vector<Backend> out{ingress.spec().default_backend().service()};
-  for (const auto rule : ingress.spec().rules())
-    for (const auto path : rule.http().paths()) out.push_back(path.backend().service());
-  // The AWS load balancer controller, among others, names actions of annotations this way.
-  std::erase_if(out, [](Backend each) { return !each || each.port().name() == "use-annotation"; });
-  return out;
-}
+using Backend = IngressBackend;
 
 std::optional<Explanation> backend_problem(const Cluster& cluster, const Object& ingress, Backend backend) {
   const Object& found = cluster.find("services", ingress.ns(), backend.name());
@@ -57,7 +49,7 @@ std::optional<Explanation> backend_problem(const Cluster& cluster, const Object&
 Suspects backend_suspects(const Object& ingress) {
   Suspects out;
   for (const Backend backend : backends_of(ingress))
-    for (const char* why : {"NoEndpoints", "TargetPortClosed"})
+    for (const char* why : {"NoEndpoints", "TargetPortClosed", "BlockedByPolicy"})
       out.push_back({fmt::format("service {}/{}", ingress.ns(), backend.name()), why});
   return out;
 }

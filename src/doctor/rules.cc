@@ -51,10 +51,10 @@ std::vector<Finding> examine(const Cluster& cluster) {
        {examine_nodes, examine_clocks, examine_requests, examine_storage, examine_mirror_pods})
     add(rule(cluster));
   const Events warnings(cluster, "warnings");
-  for (Rule* rule :
-       {examine_claims, examine_pods, examine_webhooks, examine_workloads, examine_services, examine_routing,
-        examine_certificates, examine_helm_charts, examine_corefile, examine_deletions, examine_unexplained,
-        examine_sub_paths, examine_gateway_notes, examine_unmet_requests})
+  for (Rule* rule : {examine_claims, examine_pods, examine_webhooks, examine_workloads,
+                     examine_route_policies, examine_services, examine_routing, examine_certificates,
+                     examine_helm_charts, examine_corefile, examine_deletions, examine_unexplained,
+                     examine_sub_paths, examine_gateway_notes, examine_unmet_requests})
     rule(cluster, warnings, report);
   return std::move(report).finish();
 }

@@ -10,8 +10,8 @@
 #include "mk/api/selector.h"
 #include "mk/api/views/autoscalingv2.h"
 #include "mk/api/views/discoveryv1.h"
-#include "mk/api/views/networkingv1.h"
 #include "mk/base/strings.h"
+#include "policies.h"
 #include "rules.h"
 
 namespace mk::doctor {
@@ -129,19 +129,14 @@ class PortCheck {
     return std::nullopt;
   }
 
-  std::optional<Explanation> blocked_by_policy() const {
-    Names isolating;
-    for (const Object& each : cluster_.in_namespace("networkpolicies", pod_.ns())) {
-      const auto spec = api::networkingv1::NetworkPolicy(each).spec();
-      const auto selector = api::LabelSelector::from_view(spec.pod_selector());
-      if (!spec.policy_types().contains(api::networkingv1::PolicyType::kIngress) || !selector.ok() ||
-          !selector->matches(pod_))
-        continue;
-      for (const auto rule : spec.ingress())
-        if (rule.ports().empty() || rule.ports().find_if([this](auto port) { return admits_a_target(port); }))
-          return std::nullopt;
-      isolating.emplace(each.name());
-    }
+  std::optional<Explanation> blocked_by_policy(IngressPolicies& policies) const {
+    const auto named_ports = policyrules::read_named_ports(pod_);
+    const Names isolating = names_of(policies.blocking(pod_, [&](const policyrules::Rule& rule) {
+      return std::ranges::any_of(ports_, [&](corev1::ServicePort port) {
+        return rule.opens(policyrules::protocol_number(port.protocol()),
+                          static_cast<int>(number_of(port.target_port())), named_ports);
+      });
+    }));
     if (isolating.empty()) return std::nullopt;
     return Explanation{
         fmt::format("the NetworkPolicy {} isolates its pods, and no rule admits traffic to their {}",
@@ -156,12 +151,6 @@ class PortCheck {
     return port.integer().value_or(found == named_.end() ? 0 : found->second);
   }
 
-  bool admits_a_target(api::networkingv1::NetworkPolicyPort port) const {
-    const std::int64_t first = number_of(port.port());
-    const auto target = targets_.lower_bound(first);
-    return !port.port() || (target != targets_.end() && *target <= port.end_port().value_or(first));
-  }
-
   const Cluster& cluster_;
   const Object &service_, &pod_;
   const api::List<corev1::ServicePort> ports_;
@@ -169,7 +158,8 @@ class PortCheck {
   std::map<std::string, std::int64_t> named_;
 };
 
-void examine_ports(const Cluster& cluster, const Object& service, const Object& pod, Report& report) {
+void examine_ports(const Cluster& cluster, const Object& service, const Object& pod,
+                   IngressPolicies& policies, Report& report) {
   const auto ready =
       api::condition_of(corev1::Pod(pod).status().conditions(), corev1::PodConditionType::kReady);
   // Clients of a headless Service choose the port themselves.
@@ -180,7 +170,8 @@ void examine_ports(const Cluster& cluster, const Object& service, const Object& 
   if (auto why = check.wrong_target())
     report.add(finding_about(cluster, service, "TargetPortClosed", std::move(*why)),
                {{cluster.subject_of(pod)}});
-  else if (auto policy = check.blocked_by_policy())
+  else if (auto policy = check.blocked_by_policy(policies);
+           policy && !report.mentions(cluster.subject_of(service)))
     report.add(finding_about(cluster, service, "BlockedByPolicy", std::move(*policy)));
 }
 
@@ -208,11 +199,12 @@ bool is_scaled_by_other(const Cluster& cluster, const Object& workload) {
 }
 
 // Pods that are still starting are no finding.
-void examine_missing_endpoints(const Cluster& cluster, const Object& service, Report& report) {
+void examine_missing_endpoints(const Cluster& cluster, const Object& service, IngressPolicies& policies,
+                               Report& report) {
   Suspects suspects;
   for (const Object* pod : selected_pods(cluster, service)) {
     // A ready pod is no endpoint if it lacks the named port.
-    if (is_ready(*pod) && !pod->deleting()) return examine_ports(cluster, service, *pod, report);
+    if (is_ready(*pod) && !pod->deleting()) return examine_ports(cluster, service, *pod, policies, report);
     suspects.push_back({cluster.subject_of(*pod)});
   }
   std::vector<const Object*> stopped;
@@ -327,6 +319,7 @@ std::vector<const Object*> selected_pods(const Cluster& cluster, const Object& s
 void examine_services(const Cluster& cluster, const Events& warnings, Report& report) {
   if (!cluster.has("slices")) return;
   const auto backends = ready_backends(cluster);
+  IngressPolicies policies(cluster);
   ExplanationAllowance allowance;
   for (const Object& service : cluster.all("services")) {
     examine_frontends(cluster, warnings, service, report);
@@ -336,10 +329,10 @@ void examine_services(const Cluster& cluster, const Events& warnings, Report& re
     if (spec.selector().empty()) {
       examine_without_selector(cluster, service, report);
     } else if (const auto backend = backends.find(service.key().str()); backend != backends.end()) {
-      examine_ports(cluster, service, backend->second, report);
+      examine_ports(cluster, service, backend->second, policies, report);
     } else if (cluster.has("pods") && allowance.covers(service)) {
       allowance.spend(service);
-      examine_missing_endpoints(cluster, service, report);
+      examine_missing_endpoints(cluster, service, policies, report);
     } else if (age_of(cluster, service) > kPatience) {
       report.add(
           finding_about(cluster, service, "NoEndpoints",

@@ -4,6 +4,7 @@
 
 #include "mk/api/second_networks.h"
 #include "mk/compat/add_ons.h"
+#include "route_backends.h"
 #include "rules.h"
 
 // What objects ask for, and neither mk nor an installed controller does.
@@ -12,8 +13,6 @@ namespace {
 
 constexpr const char* kAnnotatedCollections[] = {"pods",        "services",     "ingresses", "claims",
                                                  "deployments", "statefulsets", "daemonsets"};
-constexpr const char* kTraefikRoutes[] = {"ingressroutes.traefik.io", "ingressroutetcps.traefik.io",
-                                          "ingressrouteudps.traefik.io"};
 constexpr const char* kOtherRoutes[] = {
     "grpcroutes.gateway.networking.k8s.io", "tlsroutes.gateway.networking.k8s.io",
     "tcproutes.gateway.networking.k8s.io", "udproutes.gateway.networking.k8s.io"};

@@ -232,7 +232,8 @@ std::vector<Object> GatewayImpl::own_ingresses() const {
   const api::Objects classes = classes_->all();
   const bool serves_nginx = sources_.own_settings().serves_nginx;
   for (const Object& ingress : ingresses_->all())
-    if (!ingress.deleting() && is_ours(ingress, classes, serves_nginx)) out.push_back(ingress);
+    if (!ingress.deleting() && api::is_gateway_ingress(ingress, classes, serves_nginx))
+      out.push_back(ingress);
   return out;
 }
 
@@ -250,7 +251,7 @@ std::vector<Object> GatewayImpl::own_gateways() const {
 }
 
 ClusterFacts GatewayImpl::facts() const {
-  const Object own_class = classes_->get(api::Key("", kClassName));
+  const Object own_class = classes_->get(api::Key("", api::kOwnClass));
   Settings defaults;
   defaults.enforces_isolation =
       own_class ? own_class.annotation(kIsolationAnnotation) == "enforce" : is_new_cluster_;
@@ -263,8 +264,8 @@ rt::Task<> GatewayImpl::make(api::Gvr resource, std::function<Object()> wanted, 
   if (delay > rt::Duration(0)) co_await clock_.sleep_for(delay);
   auto made = co_await client_.create(resource, "", wanted(), client::WriteOptions());
   if (made.ok() || made.error().is(Reason::kAlreadyExists)) co_return;
-  kLog.warn("cannot create an object, will retry", "resource", resource.resource, "name", kClassName, "error",
-            made.error().message());
+  kLog.warn("cannot create an object, will retry", "resource", resource.resource, "name", api::kOwnClass,
+            "error", made.error().message());
   group_.spawn("create the gateway's class", make(std::move(resource), std::move(wanted), next_retry(delay)));
 }
 
@@ -303,7 +304,7 @@ rt::Task<> GatewayImpl::know_gateway_api() {
     if (served_.size() > before && std::ranges::none_of(kKinds, is_missing)) {
       co_await know_kinds(true);
       const client::Informer& classes = *gateway_api_.at("GatewayClass");
-      if (!knows_gateway_api_ && !classes.get(api::Key("", kClassName)))
+      if (!knows_gateway_api_ && !classes.get(api::Key("", api::kOwnClass)))
         co_await make(classes.resource(), [] { return Object(gateway_class()); });
       knows_gateway_api_ = true;
       change();
@@ -345,7 +346,7 @@ rt::Task<> GatewayImpl::follow() {
   is_new_cluster_ = !sources_.has_routes(classes_->all()) && !any_has_address(ingresses_->all());
   // The default class only where nobody has chosen another way before.
   const auto own_class = [this] { return ingress_class(classes_->size() == 0, is_new_cluster_); };
-  if (!classes_->get(api::Key("", kClassName))) co_await make(kClasses, own_class);
+  if (!classes_->get(api::Key("", api::kOwnClass))) co_await make(kClasses, own_class);
   const World world{
       [this](const api::Key& key) { return look_up(Referenced::kService, *services_, key); },
       [this](const api::Key& key) { return look_up(Referenced::kSecret, *secrets_, key); },
@@ -428,7 +429,8 @@ std::vector<Diagnostic> GatewayImpl::class_findings() const {
   std::vector<Diagnostic> out;
   if (sources_.own_settings().serves_nginx || classes_->get(api::Key("", "nginx"))) return out;
   for (const Object& each : ingresses_->all())
-    if (class_of(each) == "nginx" && networkingv1::Ingress(each).status().load_balancer().ingress().empty())
+    if (api::ingress_class_of(each) == "nginx" &&
+        networkingv1::Ingress(each).status().load_balancer().ingress().empty())
       out.push_back(
           {each, Diagnostic::Kind::kIgnored,
            "The IngressClass nginx does not exist. mk's gateway serves this class only with the setting "

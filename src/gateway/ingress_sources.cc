@@ -173,9 +173,9 @@ Environment IngressSources::environment(const api::Objects& classes, const Clust
   const auto find_secret = [this](const api::Key& key) {
     return lookups_.get(api::resources::kSecrets, key);
   };
-  out.settings =
-      read_settings(sources_.at("ConfigMap").informer->get({kSystemNamespace, kSettingsName}),
-                    runs_traefik(classes) ? api::Object() : chart, find_secret, findings, facts.defaults);
+  out.settings = read_settings(sources_.at("ConfigMap").informer->get({kSystemNamespace, kSettingsName}),
+                               api::has_traefik_class(classes) ? api::Object() : chart, find_secret, findings,
+                               facts.defaults);
   for (const TraefikKind& kind : kTraefikKinds)
     for (const api::Object& each : sources_.at(kind.name).informer->all())
       if (is_our_traefik_object(each, classes)) out.traefik[kind.name].push_back(each);
@@ -222,12 +222,13 @@ rt::Task<bool> IngressSources::add_to(Table& table, std::vector<api::Object> ing
 // `mk doctor` judges these routes itself, because it also sees whether Traefik has pods.
 std::vector<Diagnostic> IngressSources::routes_of_unknown_classes(const api::Objects& classes) const {
   std::vector<Diagnostic> out;
-  if (runs_traefik(classes)) return out;
+  if (api::has_traefik_class(classes)) return out;
   std::set<std::string, std::less<>> installed;
   for (const api::Object& each : classes) installed.emplace(each.name());
   for (const char* kind : kTraefikRouteKinds)
     for (const api::Object& each : sources_.at(kind).informer->all())
-      if (!each.deleting() && !is_our_traefik_object(each, classes) && !installed.contains(class_of(each)))
+      if (!each.deleting() && !is_our_traefik_object(each, classes) &&
+          !installed.contains(api::ingress_class_of(each)))
         out.push_back({each, Diagnostic::Kind::kIgnored,
                        "mk's gateway does not serve this route, because its class is neither mk nor traefik. "
                        "The cluster has no IngressClass of that name or of Traefik",

@@ -85,8 +85,8 @@ class NodeKubelet : public Kubelet {
       cri_.changed(uid);
     });
     volume_jobs_.clean_up(group_);
-    auto started = co_await runtime_.containers->start();
-    if (!started.ok()) co_return started;
+    MK_CO_TRY(co_await runtime_.containers->start());
+    if (options_.after_adoption) co_await options_.after_adoption();
     events_.start(group_);
     volume_jobs_.hooks().start(group_);
     group_.spawn("the trash of volumes", trash_.run());

@@ -135,6 +135,11 @@ FilterRule& FilterRule::of_ordinary_user() {
   return compare(NFT_CMP_NEQ, host_bytes(0));
 }
 
+FilterRule& FilterRule::of_group(std::uint32_t group) {
+  add("meta", Attributes().number(NFTA_META_DREG, kFirstSlot).number(NFTA_META_KEY, NFT_META_SKGID).data());
+  return compare(NFT_CMP_EQ, host_bytes(group));
+}
+
 FilterRule& FilterRule::set_mark(std::uint32_t bits) {
   add("meta", Attributes().number(NFTA_META_DREG, kFirstSlot).number(NFTA_META_KEY, NFT_META_MARK).data());
   change_bits(~bits, bits);

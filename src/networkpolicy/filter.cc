@@ -70,6 +70,11 @@ void write_themselves(FilterChanges& out, const Chains (&before)[2], const Chain
 
 }  // namespace
 
+Filter::Filter(IpFamily family, LocalServers local) : family_(family), local_(std::move(local)) {
+  own_gateway_.labels = policyrules::gateway_labels(local_.gateway_labels);
+  put_gateways({}, "");
+}
+
 FilterRule Filter::match_members(const Peer& peer, Role role, Direction direction, Sets& sets) const {
   constexpr const char* kSetOf[] = {"pods-", "gateway-sources-", "gateway-listeners-"};
   const std::string set = kSetOf[static_cast<int>(role)] + short_hash(peer.str());
@@ -121,7 +126,10 @@ Filter::RuleChains Filter::make_chains(const api::Key& key, const std::vector<Ru
   std::vector<FilterRule> accepted;
   for (const auto& rule : rules) {
     std::vector<FilterRule> peers;
-    if (rule.anybody) peers.emplace_back(family_);
+    if (rule.anybody)
+      peers.emplace_back(family_);
+    else if (direction == kIn && rule.admits(own_gateway_))
+      peers.emplace_back(family_).of_group(api::kGatewayGroup);
     const std::vector<int> of_gateway =
         direction == kOut ? gateway_ports(rule.ports, local_) : std::vector<int>();
     for (const auto& peer : rule.peers) {
@@ -149,7 +157,7 @@ Filter::RuleChains Filter::make_chains(const api::Key& key, const std::vector<Ru
 
 void Filter::put_policy(const api::Key& key, const Policy& policy) {
   Terms terms;
-  terms.pods = policy.pods;
+  terms.policy = policy;
   for (const Direction direction : {kIn, kOut}) {
     const auto& rules = direction == kIn ? policy.ingress : policy.egress;
     terms.isolates[direction] = rules.has_value();
@@ -157,6 +165,12 @@ void Filter::put_policy(const api::Key& key, const Policy& policy) {
   }
   policies_[key] = std::move(terms);
   plan_changed_ = true;
+}
+
+void Filter::set_own_gateway(policyrules::GatewayPeer gateway) {
+  if (gateway == own_gateway_) return;
+  own_gateway_ = std::move(gateway);
+  for (const auto& [key, terms] : policies_) put_policy(key, Policy(terms.policy));
 }
 
 void Filter::remove_policy(const api::Key& key) {
@@ -170,7 +184,7 @@ void Filter::each_policy_of(const api::Key& key, const Pod& pod, Visit visit) co
   if (!pod.local || !holds_address(key, pod)) return;
   for (auto at = policies_.lower_bound(api::Key(key.ns, "")); at != policies_.end() && at->first.ns == key.ns;
        ++at)
-    if (at->second.pods.matches(pod.labels)) visit(at->first, at->second);
+    if (at->second.policy.pods.matches(pod.labels)) visit(at->first, at->second);
 }
 
 void Filter::put_namespace(const std::string& name, api::JsonObject labels) {
@@ -185,6 +199,8 @@ void Filter::change_namespace(const std::string& name, std::optional<api::JsonOb
     for (auto at = pods_.lower_bound(api::Key(name, "")); at != pods_.end() && at->first.ns == name; ++at)
       if (holds_address(at->first, at->second)) count(at->first, at->second, present);
   };
+  if (name == api::kGatewayNamespace)
+    set_own_gateway({labels.value_or(api::JsonObject()), own_gateway_.labels, own_gateway_.addresses});
   count_all(false);
   if (labels)
     namespaces_[name] = std::move(*labels);
@@ -200,7 +216,7 @@ bool Filter::holds_address(const api::Key& key, const Pod& pod) const {
 // This node knows its own pods. Of another node's pod it has only that node's word, which is good for the
 // range that the servers have assigned to the node. CNI plugins may use other ranges.
 int Filter::credibility(const Pod& pod) const {
-  if (pod.local) return 2;
+  if (pod.local) return pod.has_sandbox ? 3 : 2;
   const auto ranges = pod_ranges_.find(pod.node);
   const auto has_it = [&pod](const IpRange& range) { return range.contains(*pod.address); };
   return pod.role != Role::kPod ||
@@ -278,6 +294,11 @@ void Filter::put_gateways(const api::GatewayView& view, const std::string& own_n
     gateways_.insert(key);
     put_pod(key, std::move(pod));
   }
+  std::vector<IpAddress> own = local_.addresses;
+  for (const auto& each : view.endpoints)
+    if (each.node == own_node && each.address.family() == family_) own = policyrules::gateway_addresses(each);
+  std::erase_if(own, [this](const IpAddress& address) { return address.family() != family_; });
+  set_own_gateway({own_gateway_.namespace_labels, own_gateway_.labels, std::move(own)});
 }
 
 const Pod* Filter::pod(const api::Key& key) const {
@@ -308,14 +329,9 @@ std::vector<std::string> Filter::keys_of(const Members& members, const api::Key&
     if (members.peer->has_any(pod.aliases)) out.push_back(netlink::filter_key(*pod.address));
     return out;
   }
-  const PodSelector& selector = *members.peer->pods;
-  if (selector.ns.empty()) {
-    const auto ns = namespaces_.find(key.ns);
-    if (ns == namespaces_.end() || !selector.namespaces.matches(ns->second)) return out;
-  } else if (selector.ns != key.ns) {
-    return out;
-  }
-  if (selector.pods.matches(pod.labels)) out.push_back(netlink::filter_key(*pod.address));
+  const auto ns = namespaces_.find(key.ns);
+  if (members.peer->pods->matches(key.ns, ns == namespaces_.end() ? nullptr : &ns->second, pod.labels))
+    out.push_back(netlink::filter_key(*pod.address));
   return out;
 }
 
@@ -407,7 +423,7 @@ void Filter::write_chains(FilterChanges& out, const Plan& before, const Plan& af
 }
 
 // Egress policies also cover the pod's own node, except for DNS and IPv6's neighbour discovery.
-void Filter::write_node_chain(FilterChanges& out) const {
+void Filter::write_node_chains(FilterChanges& out) const {
   constexpr const char* kChain = "from-pods-to-node";
   out.add_hook_chain(kChain, "filter", netlink::FilterHook::kInput, firewall::kEgressPolicyPriority);
   out.add_rule(kChain, FilterRule(family_).established().accept());
@@ -417,6 +433,12 @@ void Filter::write_node_chain(FilterChanges& out) const {
         kChain,
         FilterRule(family_).protocol(protocol).destination_ports(local_.dns_port, local_.dns_port).accept());
   out.add_rule(kChain, FilterRule(family_).jump_by(kPodField[kOut], kChainOf[kOut]));
+
+  constexpr const char* kFromGateway = "from-gateway-to-pods";
+  out.add_hook_chain(kFromGateway, "filter", netlink::FilterHook::kOutput, firewall::kIngressPolicyPriority);
+  out.add_rule(kFromGateway, FilterRule(family_).established().accept());
+  out.add_rule(kFromGateway,
+               FilterRule(family_).of_group(api::kGatewayGroup).jump_by(kPodField[kIn], kChainOf[kIn]));
 }
 
 void Filter::write_everything(FilterChanges& out) {
@@ -433,7 +455,7 @@ void Filter::write_everything(FilterChanges& out) {
     out.add_rule(kHookChain[direction],
                  FilterRule(family_).jump_by(kPodField[direction], kChainOf[direction]));
   }
-  write_node_chain(out);
+  write_node_chains(out);
   written_ = Plan();
   changed_.clear();
   plan_changed_ = true;

@@ -10,9 +10,11 @@
 #include "mk/api/types.h"
 #include "mk/netlink/nftables.h"
 #include "mk/networkpolicy/network_policies.h"
-#include "policy.h"
+#include "mk/policyrules/policy.h"
 
 namespace mk::networkpolicy {
+
+using policyrules::Peer, policyrules::PodSelector, policyrules::Policy, policyrules::Port, policyrules::Rule;
 
 enum class Role { kPod, kGatewaySource, kGatewayListener };
 
@@ -27,6 +29,7 @@ struct Pod {
   Role role = Role::kPod;
   std::string node;
   std::vector<IpAddress> aliases;  // an ipBlock with one of these admits a kGatewaySource
+  bool has_sandbox = false;        // the address is that of its sandbox on this node, and not of its status
   bool operator==(const Pod&) const = default;
 };
 
@@ -36,10 +39,11 @@ struct Pod {
 //
 // A packet from a pod of this node goes through the chain of what leaves that pod, and one to such a pod
 // through the chain of what enters it. These have a jump for each policy that selects the pod, and drop what
-// none of them accepts. Pods that no policy selects have no chain.
+// none of them accepts. Pods that no policy selects have no chain. Of the node's own packets, only those of
+// the gateway go through a chain.
 class Filter {
  public:
-  explicit Filter(IpFamily family, LocalServers local = {}) : family_(family), local_(std::move(local)) {}
+  explicit Filter(IpFamily family, LocalServers local = {});
   IpFamily family() const { return family_; }
 
   void put_policy(const api::Key& key, const Policy& policy);
@@ -73,7 +77,7 @@ class Filter {
   using RuleChains = std::map<std::string, Rules>;
   // A policy as rules, by direction.
   struct Terms {
-    api::LabelSelector pods;
+    Policy policy;
     bool isolates[2] = {};
     RuleChains chains[2];  // its own and those that it jumps to; none if it allows nothing
     Sets sets;             // that the rules name
@@ -92,7 +96,8 @@ class Filter {
   netlink::FilterRule match_members(const Peer& peer, Role role, Direction direction, Sets& sets) const;
   void match_peer(const Peer& peer, Direction direction, Sets& sets,
                   std::vector<netlink::FilterRule>& out) const;
-  void write_node_chain(netlink::FilterChanges& out) const;
+  void write_node_chains(netlink::FilterChanges& out) const;
+  void set_own_gateway(policyrules::GatewayPeer gateway);
   std::vector<netlink::FilterRule> match_ports(const netlink::FilterRule& peer,
                                                const std::vector<Port>& ports, Sets& sets) const;
   RuleChains make_chains(const api::Key& key, const std::vector<Rule>& rules, Direction direction,
@@ -112,6 +117,7 @@ class Filter {
 
   IpFamily family_;
   LocalServers local_;
+  policyrules::GatewayPeer own_gateway_;
   std::set<api::Key> gateways_;  // their keys in pods_
   std::map<std::string, api::JsonObject> namespaces_;
   std::map<api::Key, Pod> pods_;  // ordered: a namespace is a range

@@ -36,7 +36,7 @@ Policy make_policy(int number) {
                       peer +
                       "}], ports: [{port: 80}, {port: 443}]}], egress: [{to: "
                       "[{ipBlock: {cidr: 10.0.0.0/8}}]}]}}");
-  return read_policy(api::Object(*spec)).value();
+  return policyrules::read_policy(api::Object(*spec)).value();
 }
 
 std::string ns_of(int number) {

@@ -19,7 +19,7 @@ Pod pod_at(const std::string& address, const std::string& app, bool local) {
 Policy policy(const std::string& spec) {
   const auto json = api::parse_yaml("{metadata: {namespace: shop, name: x}, spec: " + spec + "}");
   REQUIRE(json.ok());
-  return read_policy(api::Object(*json)).value();
+  return policyrules::read_policy(api::Object(*json)).value();
 }
 
 std::string address(int number) {

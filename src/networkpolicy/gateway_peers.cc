@@ -7,13 +7,6 @@
 namespace mk::networkpolicy {
 namespace {
 
-api::JsonObject gateway_labels(const LocalServers& local) {
-  api::JsonObject out;
-  out["k8s-app"] = api::kGatewayService;
-  for (const auto& [name, value] : local.gateway_labels) out[name] = value;
-  return out;
-}
-
 struct GatewayPort {
   int number;
   const char* name;
@@ -28,17 +21,15 @@ std::vector<Pod> gateway_pods(IpFamily family, const api::GatewayView& view, con
   const auto add = [&](Role role, const IpAddress& address, std::vector<IpAddress> aliases) {
     if (address.family() != family) return;
     Pod& pod = out.emplace_back();
-    pod.labels = gateway_labels(local);
+    pod.labels = policyrules::gateway_labels(local.gateway_labels);
     pod.address = address;
     pod.role = role;
     pod.aliases = std::move(aliases);
   };
   for (const auto& each : view.endpoints) {
     add(Role::kGatewayListener, each.address, {});
-    // The node's other processes connect from its address or from that of its tunnel, the first of its range.
     if (each.bridge && each.node != own_node)
-      add(Role::kGatewaySource, *each.bridge,
-          {each.address, each.bridge->first_of(words_of(each.bridge->family()).bits - 1)});
+      add(Role::kGatewaySource, *each.bridge, policyrules::gateway_addresses(each));
   }
   if (view.endpoints.empty() || view.listeners.empty()) return out;
   for (const auto* addresses : {&view.listeners, &local.addresses})
@@ -48,7 +39,7 @@ std::vector<Pod> gateway_pods(IpFamily family, const api::GatewayView& view, con
 
 bool may_select_gateway(const PodSelector& selector, const LocalServers& local) {
   return (selector.ns.empty() || selector.ns == api::kGatewayNamespace) &&
-         selector.pods.matches(gateway_labels(local));
+         selector.pods.matches(policyrules::gateway_labels(local.gateway_labels));
 }
 
 std::vector<int> gateway_ports(const std::vector<Port>& ports, const LocalServers& local) {

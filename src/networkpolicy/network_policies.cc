@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "filter.h"
+#include "mk/api/node_annotations.h"
 #include "mk/api/nodes.h"
 #include "mk/api/pods.h"
 #include "mk/base/fault.h"
@@ -24,16 +25,6 @@ constexpr const char* kTable = "mk-network-policies";
 constexpr auto kRetry = std::chrono::seconds(10);
 constexpr auto kCheckEvery = std::chrono::seconds(10);  // whether somebody removed the rules
 
-void read_ports(api::corev1::Container container, std::vector<Port>& out) {
-  for (const auto given : container.ports()) {
-    Port port;
-    port.name = given.name();
-    port.protocol = protocol_number(given.protocol());
-    port.first = port.last = static_cast<int>(given.container_port());
-    if (!port.name.empty()) out.push_back(std::move(port));
-  }
-}
-
 std::optional<IpAddress> address_of(IpFamily family, const std::vector<std::string>& addresses) {
   for (const auto& text : addresses)
     if (const auto address = IpAddress::parse(text); address && address->family() == family) return address;
@@ -44,13 +35,13 @@ std::optional<IpAddress> address_of(IpFamily family, const std::vector<std::stri
 Pod read_pod(IpFamily family, api::corev1::Pod pod, const std::string& node) {
   const auto spec = pod.spec();
   Pod out;
-  out.uid = pod.metadata().uid();
+  // A mirror pod has the uid of its static pod in this annotation.
+  const std::string_view mirrored = pod.metadata().annotations()[api::kMirrorAnnotation];
+  out.uid = mirrored.empty() ? pod.metadata().uid() : mirrored;
   out.labels = api::to_json_object(pod.metadata().labels());
   out.node = spec.node_name();
   out.local = out.node == node;
-  for (const auto container : spec.containers()) read_ports(container, out.ports);
-  for (const auto container : spec.init_containers())
-    if (api::is_sidecar(container)) read_ports(container, out.ports);
+  out.ports = policyrules::read_named_ports(pod);
   if (spec.host_network() || api::has_ended(pod)) return out;
   std::vector<std::string> addresses{std::string(pod.status().pod_ip())};
   for (const auto each : pod.status().pod_ips()) addresses.emplace_back(each.ip());
@@ -69,7 +60,7 @@ class NetworkPoliciesImpl final : public NetworkPolicies {
  public:
   NetworkPoliciesImpl(rt::Loop& loop, rt::Clock& clock, rt::Random& random, rt::BlockingPool& pool,
                       client::Client& client, std::string node_name, const std::vector<IpFamily>& families,
-                      const LocalServers& local);
+                      const LocalServers& local, ListSandboxes sandboxes);
 
   rt::Task<> start() override;
   rt::Task<> stop() override { return group_.stop(); }
@@ -89,6 +80,7 @@ class NetworkPoliciesImpl final : public NetworkPolicies {
   rt::Task<bool> is_refused();
   rt::Task<bool> is_deleted(api::Object pod);
   rt::Task<> read_cluster();
+  rt::Task<> read_sandboxes();
   rt::Task<> run();
   bool has_tables() const;
   rt::Task<> watch_rules();
@@ -97,10 +89,12 @@ class NetworkPoliciesImpl final : public NetworkPolicies {
   rt::BlockingPool& pool_;
   client::Client& client_;
   std::string node_name_;
+  ListSandboxes list_sandboxes_;
   client::Informer policies_;
   client::Informer pods_, namespaces_, nodes_;  // started with the first policy
   bool reading_ = false;                        // these three are
-  client::NamespaceShares shares_{"networkpolicies", "the rules for NetworkPolicies", kPolicyShare};
+  client::NamespaceShares shares_{"networkpolicies", "the rules for NetworkPolicies",
+                                  policyrules::kPolicyShare};
   std::vector<Filter> filters_;  // of each family
   bool has_table_ = true;        // maybe
   bool everything_ = true;       // what the kernel holds is not known
@@ -115,11 +109,12 @@ class NetworkPoliciesImpl final : public NetworkPolicies {
 NetworkPoliciesImpl::NetworkPoliciesImpl(rt::Loop& loop, rt::Clock& clock, rt::Random& random,
                                          rt::BlockingPool& pool, client::Client& client,
                                          std::string node_name, const std::vector<IpFamily>& families,
-                                         const LocalServers& local)
+                                         const LocalServers& local, ListSandboxes sandboxes)
     : clock_(clock),
       pool_(pool),
       client_(client),
       node_name_(std::move(node_name)),
+      list_sandboxes_(std::move(sandboxes)),
       policies_(client, clock, random, api::Gvr{"networking.k8s.io", "v1", "networkpolicies"}, "", {}),
       pods_(client, clock, random, api::Gvr{"", "v1", "pods"}, "", {}),
       namespaces_(client, clock, random, api::Gvr{"", "v1", "namespaces"}, "", {}),
@@ -164,14 +159,14 @@ std::vector<api::Key> NetworkPoliciesImpl::put_policy(const api::Object& object)
   const api::Key key = object.key();
   std::optional<std::vector<api::Key>> others;
   const auto put = contain("networkpolicy", "NetworkPolicy " + key.str(), [&]() -> Result<void> {
-    MK_ASSIGN(const Policy policy, read_policy(object));
+    MK_ASSIGN(const Policy policy, policyrules::read_policy(object));
     others = shares_.put(object, policy.cost);
     if (!shares_.fits(key)) return Error(Reason::kInvalid, shares_.refusal());
     for (Filter& filter : filters_) filter.put_policy(key, policy);
     return ok();
   });
   if (!put.ok()) {
-    for (Filter& filter : filters_) filter.put_policy(key, read_closed_policy(object));
+    for (Filter& filter : filters_) filter.put_policy(key, policyrules::read_closed_policy(object));
     if (!events_) events_.emplace(client_, clock_, group_, "network-policies", node_name_);
     events_->warning(object, put.error().is(Reason::kInvalid) ? "LimitExceeded" : "InternalError",
                      "This NetworkPolicy isolates its pods but allows nothing: " + put.error().message());
@@ -186,10 +181,11 @@ void NetworkPoliciesImpl::see_pod(const api::Object& before, const api::Object& 
       continue;
     }
     Pod pod = read_pod(filter.family(), after, node_name_);
-    // admit() knew it before the API did.
     if (const Pod* known = filter.pod(after.key());
-        known != nullptr && known->uid == pod.uid && !pod.address && !api::has_ended(after))
+        known != nullptr && known->uid == pod.uid && known->has_sandbox && !api::has_ended(after)) {
       pod.address = known->address;
+      pod.has_sandbox = true;
+    }
     filter.put_pod(after.key(), std::move(pod));
   }
   touch();
@@ -228,11 +224,14 @@ rt::Task<Result<void>> NetworkPoliciesImpl::admit(api::Object pod, std::vector<s
       !pod.annotation("kubernetes.io/config.source").empty() && pod.resource_version().empty();
   if (!policies_.synced() && is_static) co_return ok();
   co_await policies_.wait_synced();
-  if (policies_.size() == 0) co_return ok();
+  if (policies_.size() == 0) {
+    everything_ = true;  // The next rules then start from the sandboxes.
+    co_return ok();
+  }
   for (Filter& filter : filters_) {
     Pod read = read_pod(filter.family(), pod, node_name_);
     read.address = address_of(filter.family(), addresses);
-    read.local = true;
+    read.local = read.has_sandbox = true;
     filter.put_pod(pod.key(), std::move(read));
   }
   touch();
@@ -259,6 +258,21 @@ rt::Task<> NetworkPoliciesImpl::read_cluster() {
   co_await namespaces_.wait_synced();
 }
 
+// A pod's status may lack its address, or have that of an earlier sandbox.
+rt::Task<> NetworkPoliciesImpl::read_sandboxes() {
+  if (!list_sandboxes_) co_return;
+  for (const Sandbox& sandbox : co_await list_sandboxes_())
+    for (Filter& filter : filters_) {
+      const Pod* known = filter.pod(sandbox.pod);
+      if (known == nullptr || known->uid != sandbox.uid) continue;
+      Pod pod = *known;
+      pod.address = address_of(filter.family(), sandbox.addresses);
+      pod.has_sandbox = true;
+      filter.remove_pod(sandbox.pod);  // The newest claim to an address wins.
+      filter.put_pod(sandbox.pod, std::move(pod));
+    }
+}
+
 // Brings the kernel up to date.
 rt::Task<Result<void>> NetworkPoliciesImpl::apply() {
   if (policies_.size() == 0) {
@@ -269,6 +283,7 @@ rt::Task<Result<void>> NetworkPoliciesImpl::apply() {
     co_return ok();
   }
   co_await read_cluster();
+  if (everything_) co_await read_sandboxes();
   has_table_ = true;
   const bool everything = std::exchange(everything_, false);
   for (Filter& filter : filters_) {
@@ -322,9 +337,9 @@ std::unique_ptr<NetworkPolicies> make_network_policies(rt::Loop& loop, rt::Clock
                                                        rt::BlockingPool& pool, client::Client& client,
                                                        std::string node_name,
                                                        const std::vector<IpFamily>& families,
-                                                       const LocalServers& local) {
+                                                       const LocalServers& local, ListSandboxes sandboxes) {
   return std::make_unique<NetworkPoliciesImpl>(loop, clock, random, pool, client, std::move(node_name),
-                                               families, local);
+                                               families, local, std::move(sandboxes));
 }
 
 rt::Task<Result<void>> remove_rules(rt::BlockingPool& pool) {

@@ -1,5 +1,7 @@
 #include "mk/networkpolicy/network_policies.h"
 
+#include <sys/fsuid.h>
+
 #include <catch2/catch.hpp>
 #include <future>
 
@@ -27,6 +29,7 @@ struct Node {
   std::unique_ptr<rt::Random> random = rt::make_random(1);
   rt::BlockingPool pool{2};
   client::FakeClient client{*clock};
+  std::vector<Sandbox> sandboxes;
   std::unique_ptr<NetworkPolicies> policies;
   Server web{&web_pod, "web", 8080}, admin{&web_pod, "admin", 9090}, shop{&shop_pod, "shop", 8080},
       far{&far_pod, "far", 8080};
@@ -45,7 +48,9 @@ struct Node {
     put_pod("default", "shop", "n1", "10.42.0.12");
     put_pod("other", "far", "n2", "10.42.1.5");
     policies = make_network_policies(loop, other_clock != nullptr ? *other_clock : *clock, *random, pool,
-                                     client, "n1", {IpFamily::kV4, IpFamily::kV6});
+                                     client, "n1", {IpFamily::kV4, IpFamily::kV6},
+                                     {.addresses = {*IpAddress::parse("192.0.2.1")}},
+                                     [this]() -> rt::Task<std::vector<Sandbox>> { co_return sandboxes; });
   }
 
   void put(const api::Gvr& resource, const std::string& yaml) {
@@ -122,6 +127,59 @@ TEST_CASE("what a policy forbids does not reach its pods, and what others allow 
     CHECK(call(node.far_pod, "10.42.0.11") == "timeout");
     node.put(kNamespaces, "{apiVersion: v1, kind: Namespace, metadata: {name: other, labels: {team: none}}}");
     CHECK(co_await node.soon(node.far_pod, "10.42.0.11", 9090, "timeout") == "timeout");
+  });
+}
+
+TEST_CASE("the gateway of a pod's own node needs a rule, and the node's other processes do not",
+          "[networkpolicy][root]") {
+  if (skipped()) return;
+  Node node;
+  const auto gateway_gets = [&node](int port, std::string expected) -> rt::Task<bool> {
+    for (int i = 0; i < 1200; ++i) {
+      const auto before = static_cast<gid_t>(::setfsgid(api::kGatewayGroup));  // of this thread alone
+      const std::string got = call_tcp("10.42.0.11", port);
+      ::setfsgid(before);
+      if (got == expected) co_return true;
+      co_await node.clock->sleep_for(std::chrono::milliseconds(5));
+    }
+    co_return false;
+  };
+  const auto admit = [&node](const std::string& peer) {
+    node.policy("in", "{podSelector: {}, policyTypes: [Ingress], ingress: [{ports: [{port: http}], from: [" +
+                          peer + "]}]}");
+  };
+  node.run([&]() -> rt::Task<> {
+    admit(
+        "{namespaceSelector: {matchLabels: {team: edge}}, podSelector: {matchLabels: {k8s-app: "
+        "mk-gateway}}}");
+    CHECK(co_await gateway_gets(8080, "timeout"));
+    CHECK(call_tcp("10.42.0.11", 8080) == "web 10.42.0.1");
+    node.put(kNamespaces,
+             "{apiVersion: v1, kind: Namespace, metadata: {name: kube-system, labels: {team: edge}}}");
+    CHECK(co_await gateway_gets(8080, "web 10.42.0.1"));
+    CHECK(co_await gateway_gets(9090, "timeout"));
+    CHECK(call(node.far_pod, "10.42.0.11") == "timeout");
+    admit("{ipBlock: {cidr: 192.0.2.2/32}}");
+    CHECK(co_await gateway_gets(8080, "timeout"));
+    admit("{ipBlock: {cidr: 192.0.2.1/32}}");
+    CHECK(co_await gateway_gets(8080, "web 10.42.0.1"));
+  });
+}
+
+TEST_CASE("a pod's address is that of its sandbox, whatever a status says", "[networkpolicy][root]") {
+  if (skipped()) return;
+  Node node;
+  node.sandboxes = {{{"default", "web"}, "web", {"10.42.0.11"}}};
+  node.put_pod("default", "web", "n1", "");
+  node.policy("closed", "{podSelector: {matchLabels: {app: web}}, policyTypes: [Ingress]}");
+  node.run([&]() -> rt::Task<> {
+    CHECK(co_await node.soon(node.far_pod, "10.42.0.11", 8080, "timeout") == "timeout");
+    node.put_pod("default", "web", "n1", "10.42.0.99");
+    node.put_pod("default", "stale", "n1", "10.42.0.11");
+    node.put_pod("default", "other", "n1", "10.42.0.12");
+    node.policy("others", "{podSelector: {matchLabels: {app: other}}, policyTypes: [Ingress]}");
+    CHECK(co_await node.soon(node.far_pod, "10.42.0.12", 8080, "timeout") == "timeout");  // all has been seen
+    CHECK(call(node.far_pod, "10.42.0.11") == "timeout");
   });
 }
 

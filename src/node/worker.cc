@@ -89,6 +89,14 @@ networkpolicy::LocalServers local_servers(const WorkerOptions& worker) {
   return out;
 }
 
+rt::Task<std::vector<networkpolicy::Sandbox>> ready_sandboxes(runtime::ContainerRuntime& containers) {
+  std::vector<networkpolicy::Sandbox> out;
+  for (const runtime::PodSnapshot& pod : co_await containers.snapshot())
+    if (const auto& sandbox = pod.sandbox; sandbox.ready)
+      out.push_back({{sandbox.pod_ns, sandbox.pod_name}, sandbox.pod_uid, sandbox.ips});
+  co_return out;
+}
+
 bool has_bridge(const WorkerOptions& worker) {
   return worker.options.flannel_backend != podnetwork::kNetworkPlugins;
 }
@@ -509,7 +517,9 @@ rt::Task<Result<void>> Worker::start_parts() {
   } else {
     network_policies_ = networkpolicy::make_network_policies(
         loop_, clock_, random_, pool_, clients_.proxy, options_.node_name,
-        instance::families_of(options_.cluster.cluster_cidr), local_servers(options_));
+        instance::families_of(options_.cluster.cluster_cidr), local_servers(options_),
+        [this] { return ready_sandboxes(*runtime_.containers); });
+    kubelet.after_adoption = [this] { return network_policies_->start(); };
     kubelet.admit_to_network = [this](api::Object pod, std::vector<std::string> addresses) {
       return network_policies_->admit(std::move(pod), std::move(addresses));
     };
@@ -519,7 +529,6 @@ rt::Task<Result<void>> Worker::start_parts() {
   for (std::string* address : {&doors.health_address, &doors.metrics_address})
     if (instance::is_every_address(*address))
       *address = instance::every_address(options_.cluster.cluster_cidr);
-  if (network_policies_) co_await network_policies_->start();
   // The proxy's rules limit host ports, so they must be in force before a pod starts.
   const bool is_limited = !options_.options.publish_addresses.empty();
   if (is_limited) MK_CO_TRY(co_await proxy_->start());

@@ -73,12 +73,12 @@ Result<void> drop_bounding_set() {
   return ok();
 }
 
-Result<void> leave_root_user() {
+Result<void> leave_root_user(gid_t group) {
   uid_t real = 0, effective = 0, saved = 0;
   MK_TRY(check_step(::getresuid(&real, &effective, &saved), "read the user"));
   if (real != 0 && effective != 0 && saved != 0) return ok();
   MK_TRY(check_step(::setgroups(0, nullptr), "drop supplementary groups"));
-  MK_TRY(check_step(::setresgid(kNobody, kNobody, kNobody), "change to group 65534"));
+  MK_TRY(check_step(::setresgid(group, group, group), "change the group"));
   return check_step(::setresuid(kNobody, kNobody, kNobody), "change to user 65534");
 }
 
@@ -110,7 +110,7 @@ Result<void> confine(const Sandbox& sandbox) {
   const bool is_privileged = has_capability(CAP_SYS_ADMIN);
   if (is_privileged) MK_TRY(enter_empty_root(CLONE_NEWNS));
   MK_TRY(drop_bounding_set());
-  MK_TRY(leave_root_user());
+  MK_TRY(leave_root_user(sandbox.group));
   if (!is_privileged) {
     if (const auto entered = enter_empty_root(CLONE_NEWUSER | CLONE_NEWNS); !entered.ok())
       Log("sandbox").warn("only seccomp keeps this process from files: it may not create a user namespace",

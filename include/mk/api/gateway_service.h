@@ -22,6 +22,9 @@ inline constexpr char kWebPortOwnersAnnotation[] = "mk.io/web-port-owners";
 // A load balancer with this annotation never gets the nodes' addresses.
 inline constexpr char kPoolOnlyAnnotation[] = "mk.io/pool-only";
 
+// The group of the gateway's process. Its own node tells the gateway's connections from others by it.
+inline constexpr std::uint32_t kGatewayGroup = 65530;
+
 // A gateway listens in this range for the ports that only a Service leads to.
 inline constexpr int kFirstGatewaySparePort = 29000, kGatewaySparePorts = 1000;
 

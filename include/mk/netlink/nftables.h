@@ -23,6 +23,7 @@ class FilterRule {
   FilterRule& one_in(std::uint32_t packets);  // at random
   FilterRule& after_dnat();                   // of a connection whose destination was translated
   FilterRule& of_ordinary_user();             // from a socket of neither root nor the kernel
+  FilterRule& of_group(std::uint32_t group);  // from a socket that a process of this group has opened
   FilterRule& in_set(const std::vector<PacketField>& fields, const std::string& set);
   FilterRule& in_range(PacketField address, const IpRange& range, bool inside = true);
   FilterRule& protocol(int number);

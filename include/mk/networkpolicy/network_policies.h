@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -26,9 +27,17 @@ struct LocalServers {
   std::map<int, int> gateway_port_aliases = {};
 };
 
+// A sandbox of this node that has its network.
+struct Sandbox {
+  api::Key pod;
+  std::string uid;
+  std::vector<std::string> addresses;
+};
+using ListSandboxes = std::function<rt::Task<std::vector<Sandbox>>()>;
+
 // Keeps from the pods of this node what NetworkPolicies forbid, in nftables' table "mk-network-policies" of
-// each family. Connections from the node to its pods always pass, and so do connections that are open
-// when a policy comes. Pods and namespaces are read from the first policy on.
+// each family. Connections from the node to its pods always pass, except for the gateway's, and so do
+// connections that are open when a policy comes. Pods and namespaces are read from the first policy on.
 class NetworkPolicies {
  public:
   virtual ~NetworkPolicies() = default;
@@ -43,12 +52,13 @@ class NetworkPolicies {
 };
 
 // `families`: those that pods have. `client` reads NetworkPolicies, pods and namespaces. References must
-// outlive the object.
+// outlive the object. `sandboxes` must know those of an earlier mk from start() on.
 std::unique_ptr<NetworkPolicies> make_network_policies(rt::Loop& loop, rt::Clock& clock, rt::Random& random,
                                                        rt::BlockingPool& pool, client::Client& client,
                                                        std::string node_name,
                                                        const std::vector<IpFamily>& families,
-                                                       const LocalServers& local = {});
+                                                       const LocalServers& local = {},
+                                                       ListSandboxes sandboxes = {});
 
 // For nodes that enforce none, and at mk's end.
 rt::Task<Result<void>> remove_rules(rt::BlockingPool& pool);

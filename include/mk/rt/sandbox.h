@@ -25,6 +25,7 @@ struct Sandbox {
   std::uint64_t memory_bytes;
   NetworkAccess network;
   bool outlives_parent = false;  // otherwise it is killed when the thread that started it ends
+  gid_t group = 65534;           // if it was root
 };
 
 // Confines this process, which must have one thread, for the rest of its life: user 65534 if it was root, no

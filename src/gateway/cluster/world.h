@@ -26,8 +26,6 @@ struct PortReference {
   std::string name;
 };
 
-inline constexpr const char* kClassName = "mk";  // of Ingresses and Gateways
-
 // Empty objects for what does not exist.
 struct World {
   std::function<api::Object(api::Key)> service, secret, config_map;

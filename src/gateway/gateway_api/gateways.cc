@@ -133,7 +133,7 @@ Object add_route_object(const std::string& kind, const Object& object, std::vect
 
 Json gateway_class() {
   Json out = api::JsonObject{{"apiVersion", "gateway.networking.k8s.io/v1"}, {"kind", "GatewayClass"}};
-  api::set(out, "metadata.name", kClassName);
+  api::set(out, "metadata.name", api::kOwnClass);
   api::set(out, "spec.controllerName", kGatewayController);
   return out;
 }

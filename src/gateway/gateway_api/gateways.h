@@ -8,12 +8,13 @@
 #include "cluster/budget.h"
 #include "cluster/world.h"
 #include "gateway_api/conditions.h"
+#include "mk/api/gateway_classes.h"
 
 // The Gateway API: from Gateways and their routes to the table of routes, and to what their status says.
 // Pure.
 namespace mk::gateway {
 
-inline constexpr const char* kGatewayController = "mk.gateway/gateway";
+using api::kGatewayController;
 inline constexpr const char* kGatewayGroup = "gateway.networking.k8s.io";
 inline constexpr const char* kRouteKinds[] = {"GRPCRoute", "HTTPRoute", "TCPRoute", "TLSRoute"};
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "mk/api/gateway_classes.h"
 #include "mk/api/gateway_service.h"
 #include "mk/base/strings.h"
 #include "table/host_name.h"
@@ -29,15 +30,10 @@ std::map<std::string, bool> tls_hosts(const api::Object& ingress) {
 
 }  // namespace
 
-std::string_view class_of(const api::Object& ingress) {
-  const std::string_view name =
-      api::view_of<networkingv1::Ingress>(ingress).spec().ingress_class_name();  // of an IngressRoute too
-  return name.empty() ? ingress.annotation("kubernetes.io/ingress.class") : name;
-}
-
 std::string nginx_option(const api::Object& ingress, Annotations& annotations, const char* name) {
-  return class_of(ingress) == "traefik" ? ""
-                                        : annotations.take(kNginxPrefix + std::string(name)).value_or("");
+  return api::ingress_class_of(ingress) == "traefik"
+             ? ""
+             : annotations.take(kNginxPrefix + std::string(name)).value_or("");
 }
 
 std::string www_partner(const std::string& host) {
@@ -90,7 +86,8 @@ IngressHosts::IngressHosts(const std::vector<api::Object>& ingresses, Translatio
         hosts_[host].paths += is_canary ? 0 : rule.http().paths().size();
   }
   for (const api::Object& ingress : ingresses) {
-    if (class_of(ingress) == "traefik") continue;  // Traefik applies none of these annotations to a host
+    if (api::ingress_class_of(ingress) == "traefik")
+      continue;  // Traefik applies none of these annotations to a host
     const auto hosts = hosts_of(ingress);
     if (!translation.run(ingress, [&] { merge(ingress, hosts); })) close(ingress, hosts);
   }

@@ -8,7 +8,6 @@
 
 namespace mk::gateway {
 
-std::string_view class_of(const api::Object& ingress);
 // Takes an annotation of nginx that is not a protection, and so does not apply to Traefik's class.
 std::string nginx_option(const api::Object& ingress, Annotations& annotations, const char* name);
 // The other name of a host for from-to-www-redirect; "" if it has none.

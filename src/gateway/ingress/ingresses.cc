@@ -22,12 +22,6 @@ using api::Object;
 
 namespace {
 
-constexpr std::string_view kIsDefault = "ingressclass.kubernetes.io/is-default-class";
-
-bool has_controller(const Object& ingress_class) {
-  return networkingv1::IngressClass(ingress_class).spec().controller() == kController;
-}
-
 // Other controllers may read a path as a regular expression. Every match of it begins with this text.
 std::string literal_prefix(const std::string& path) {
   if (path.find('|') < path.find('(')) return "/";
@@ -163,14 +157,14 @@ class IngressTranslator {
     const auto spec = networkingv1::Ingress(ingress).spec();
     if (!spec.default_backend()) return;
     std::set<std::string> hosts;
-    if (class_of(ingress) == "nginx")
+    if (api::ingress_class_of(ingress) == "nginx")
       for (const auto rule : spec.rules()) hosts.insert(to_lower(rule.host()));
     if (hosts.empty()) hosts.insert("");
     for (const std::string& host : hosts) {
       if (!translation_.budget.read(read_per_host)) return;
       Annotations annotations = all;
       const HostSettings none;
-      Policy policy = policy_for({ingress, class_of(ingress), host, "/", spec.default_backend(),
+      Policy policy = policy_for({ingress, api::ingress_class_of(ingress), host, "/", spec.default_backend(),
                                   host.empty() ? none : hosts_.settings(host), hosts_.tenant_of(ingress)},
                                  annotations);
       defaults.push_back(conclude(ingress, annotations, std::move(policy), {host}));
@@ -221,7 +215,7 @@ class IngressTranslator {
       route.path = "(?i)\\Q" + literal_prefix(route.path) + "\\E.*";
       route.compile_path();
     } else if (route.guarded &&
-               (path_type != networkingv1::PathType::kPrefix || class_of(ingress) == "traefik" ||
+               (path_type != networkingv1::PathType::kPrefix || api::ingress_class_of(ingress) == "traefik" ||
                 !ingress.annotation(kTraefikPrefix + std::string("router.middlewares")).empty())) {
       route.type = Route::Path::kTextPrefix;
     }
@@ -252,8 +246,8 @@ class IngressTranslator {
     const auto backend = path.backend();
     if (!backend) return;
     const std::string written = path.path().empty() ? "/" : std::string(path.path());
-    Policy policy = policy_for({ingress, class_of(ingress), host, written, backend, hosts_.settings(host),
-                                hosts_.tenant_of(ingress)},
+    Policy policy = policy_for({ingress, api::ingress_class_of(ingress), host, written, backend,
+                                hosts_.settings(host), hosts_.tenant_of(ingress)},
                                annotations);
     choose_path_type(ingress, path.path_type(), policy);
     rank(annotations, policy);
@@ -377,34 +371,19 @@ void apply_settings(const Settings& settings, Table& out) {
 Object ingress_class(bool is_default, bool enforces_isolation) {
   api::Draft<networkingv1::IngressClass> out;
   out.set_kind();
-  out.metadata().name().set(kClassName);
-  if (is_default) out.metadata().annotations()[kIsDefault].set("true");
+  out.metadata().name().set(api::kOwnClass);
+  if (is_default) out.metadata().annotations()[api::kIsDefaultIngressClass].set("true");
   if (enforces_isolation) out.metadata().annotations()[kIsolationAnnotation].set("enforce");
-  out.spec().controller().set(kController);
+  out.spec().controller().set(api::kIngressController);
   return out.finish();
-}
-
-bool is_ours(const Object& ingress, const api::Objects& classes, bool serves_nginx) {
-  const std::string_view name = class_of(ingress);
-  for (const Object& each : classes) {
-    if (name.empty() && has_controller(each) && each.annotation(kIsDefault) == "true") return true;
-    if (!name.empty() && each.name() == name) return has_controller(each);
-  }
-  return name == "traefik" || (serves_nginx && name == "nginx");
-}
-
-bool runs_traefik(const api::Objects& classes) {
-  for (const Object& each : classes)
-    if (networkingv1::IngressClass(each).spec().controller() == "traefik.io/ingress-controller") return true;
-  return false;
 }
 
 bool is_our_traefik_object(const Object& object, const api::Objects& classes) {
   if (object.deleting()) return false;
   if (!object.kind().starts_with("IngressRoute"))
-    return object.name() != "default" || !object.kind().starts_with("TLS") || !runs_traefik(classes);
-  const std::string_view name = class_of(object);
-  return name == kClassName || ((name.empty() || name == "traefik") && !runs_traefik(classes));
+    return object.name() != "default" || !object.kind().starts_with("TLS") ||
+           !api::has_traefik_class(classes);
+  return api::is_gateway_traefik_route(object, classes);
 }
 
 Report add_ingresses(std::vector<Object> ingresses, const World& world, Table& out,

@@ -3,11 +3,11 @@
 #include <vector>
 
 #include "ingress/translation.h"
+#include "mk/api/gateway_classes.h"
 
 // From Ingresses to the table of routes. Pure.
 namespace mk::gateway {
 
-inline constexpr const char* kController = "mk.gateway/ingress";
 // On mk's IngressClass, it gives the default of the setting namespace-isolation. Earlier releases made the
 // class without it.
 inline constexpr const char* kIsolationAnnotation = "mk.io/namespace-isolation";
@@ -15,11 +15,6 @@ inline constexpr const char* kIsolationAnnotation = "mk.io/namespace-isolation";
 // The class that mk makes; the cluster's default one if there is no other.
 api::Object ingress_class(bool is_default, bool enforces_isolation);
 
-// Is the Ingress for this gateway? It says so by its class; one without a class belongs to the default one.
-// "traefik", k3s' own, means this one too while there is no such class, and so does "nginx" if the
-// settings say so.
-bool is_ours(const api::Object& ingress, const api::Objects& classes, bool serves_nginx = false);
-bool runs_traefik(const api::Objects& classes);  // whether an IngressClass has Traefik as its controller
 // Beside a real Traefik, the gateway takes only Middlewares, ServersTransports, TLSOptions other than the
 // default one, and routes of the class "mk".
 bool is_our_traefik_object(const api::Object& object, const api::Objects& classes);

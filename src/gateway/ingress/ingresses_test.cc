@@ -122,14 +122,14 @@ TEST_CASE("an Ingress belongs to the gateway by its class, or by the default one
   };
   const Object own(ingress_class(true, true)), own_beside(ingress_class(false, true));
   const api::Objects usual(std::vector<Object>{own});
-  CHECK(is_ours(plain, usual));
-  CHECK(is_ours(named, usual));
-  CHECK(is_ours(old, usual));
-  CHECK(is_ours(traefik, usual));
-  CHECK_FALSE(is_ours(nginx, usual));
+  CHECK(api::is_gateway_ingress(plain, usual));
+  CHECK(api::is_gateway_ingress(named, usual));
+  CHECK(api::is_gateway_ingress(old, usual));
+  CHECK(api::is_gateway_ingress(traefik, usual));
+  CHECK_FALSE(api::is_gateway_ingress(nginx, usual));
   const api::Objects beside(std::vector<Object>{own_beside, other("nginx"), other("traefik")});
-  CHECK_FALSE(is_ours(plain, beside));
-  CHECK(is_ours(named, beside));
-  CHECK_FALSE(is_ours(traefik, beside));
-  CHECK_FALSE(is_ours(nginx, beside));
+  CHECK_FALSE(api::is_gateway_ingress(plain, beside));
+  CHECK(api::is_gateway_ingress(named, beside));
+  CHECK_FALSE(api::is_gateway_ingress(traefik, beside));
+  CHECK_FALSE(api::is_gateway_ingress(nginx, beside));
 }

@@ -45,7 +45,7 @@ std::vector<Diagnostic> review(const std::vector<api::Object>& objects) {
   const api::Objects classes(std::vector{ingress_class(true, false)});
   std::vector<api::Object> ingresses;
   for (const api::Object& each : objects)
-    if (each.kind() == "Ingress" && is_ours(each, classes, environment.settings.serves_nginx))
+    if (each.kind() == "Ingress" && api::is_gateway_ingress(each, classes, environment.settings.serves_nginx))
       ingresses.push_back(each);
   Table table;
   for (Diagnostic& each : add_ingresses(std::move(ingresses), world, table, environment).findings)
@@ -75,7 +75,7 @@ api::Object default_class_for(const std::vector<api::Object>& objects) {
 }
 
 bool lacks_class(const api::Object& object) {
-  return object.kind() == "Ingress" && class_of(object).empty();
+  return object.kind() == "Ingress" && api::ingress_class_of(object).empty();
 }
 
 }  // namespace mk::gateway

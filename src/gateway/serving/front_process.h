@@ -10,7 +10,8 @@
 
 namespace mk::gateway {
 
-inline constexpr rt::Sandbox kGatewaySandbox{"gateway", 2ULL << 30, rt::NetworkAccess::kListen, true};
+inline constexpr rt::Sandbox kGatewaySandbox{"gateway", 2ULL << 30, rt::NetworkAccess::kListen, true,
+                                             api::kGatewayGroup};
 inline constexpr auto kDrainTime = std::chrono::minutes(10);  // for the connections of a replaced process
 
 // The first byte of a message to the process. A line follows all but kSockets, and a line is the reply.

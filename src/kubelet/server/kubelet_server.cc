@@ -374,8 +374,10 @@ rt::Task<Result<void>> KubeletServer::serve_claim_usage(std::shared_ptr<net::Exc
 rt::Task<std::string> KubeletServer::diagnosis() {
   auto pods = co_await context_.runtime.containers->usage(UsageDetail::kNone);
   auto volumes = co_await pods_.volume_usage();
-  auto describe = [pods = std::move(pods), volumes = std::move(volumes), dir = context_.options.data_dir] {
+  auto describe = [pods = std::move(pods), volumes = std::move(volumes), dir = context_.options.data_dir,
+                   has_policies = context_.options.admit_to_network != nullptr] {
     api::Json out = diagnosis_of(pods, volumes);
+    out.as_object()["ignoresNetworkPolicies"] = !has_policies;
     const FileSystemUsage disk = read_node_usage(dir).files;
     out.as_object()["disk"] =
         api::JsonObject{{"capacityBytes", disk.capacity}, {"availableBytes", disk.available}};

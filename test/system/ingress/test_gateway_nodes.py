@@ -154,6 +154,28 @@ class Policies(WithIngress):
             self.sees_visitor(server)
             self.assertEqual(self.ask(server, port=node_port), "")
 
+    def test_the_gateway_of_the_pods_own_node_needs_a_rule_too_and_the_doctor_prints_it(self):
+        host = self.cluster.host
+        self.start_pod("near", WEB, host)
+        self.api.create(CORE + "/services", {"metadata": {"name": "near"}, "spec": {
+            "selector": {"app": "near"}, "ports": [{"port": 8080}]}})
+        self.api.create(NETWORKING + "/ingresses", {"metadata": {"name": "near"}, "spec": {"rules": [{
+            "host": "near.example", "http": {"paths": [{"path": "/", "pathType": "Prefix", "backend": {
+                "service": {"name": "near", "port": {"number": 8080}}}}]}}]}})
+        self.sees_visitor(host.address, "-HHost:near.example")
+        self.policy("near", "ingress", [])
+        for each in (host, self.agent.host):
+            eventually(lambda at=each.address: "from" not in self.ask(at, "-HHost:near.example"), 30, "a refusal")
+        address = self.cluster.pod("default", "near")["status"]["podIP"]
+        for user in (0, 65534):
+            host.run("setpriv", f"--reuid={user}", f"--regid={user}", "--clear-groups",
+                     "curl", "-sf", "--noproxy", "*", f"http://{address}:8080/cgi-bin/who")
+        said = self.cluster.run_tool([fixture.lab.mk, "doctor", "-o", "json"], check=False).stdout
+        [cure] = [each["cure"] for each in json.loads(said)["items"] if "NetworkPolicy near" in each["what"]]
+        self.cluster.run_tool(["sh", "-c", f'mk() {{ {fixture.lab.mk} "$@"; }}; {cure}'])
+        for each in (host, self.agent.host):
+            self.sees_visitor(each.address, "-HHost:near.example")
+
     def test_egress_rules_cover_the_node_the_api_and_the_gateway(self):
         server = self.cluster.host.address
         self.start_pod("client", ["sleep", "1000"], self.cluster.host)

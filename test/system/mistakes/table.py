@@ -187,6 +187,8 @@ NETWORK = [
     Mistake("port-name", [web(ports=PORTS), service("web")], "no port of that name", decision=True),
     Mistake("localhost", [web(SERVE.replace("8080", "127.0.0.1:8080")), service()], "only at 127.0.0.1"),
     Mistake("policy-port", [web(), service(), policy(ingress=[{"ports": [{"port": 80}]}])], "guard isolates .*port 8080"),
+    Mistake("policy-gateway", [web(), service(), ingress("policy-gateway"), policy(ingress=[{"from": [{"podSelector": {}}]}])],
+            "guard isolates .*gateway .*port 8080", decision=True, affects=["Ingress"]),
     Mistake("policy-dns", [policy(policyTypes=["Egress"]), web("echo bad address db; exit 1")], "guard restricts .*DNS"),
     Mistake("balancer-port", [web(), service(port=8090, type="LoadBalancer")], "no external address.*8090",
             then=["wait --for jsonpath={.status.loadBalancer.ingress} service/web",

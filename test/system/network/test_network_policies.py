@@ -73,6 +73,25 @@ class NetworkPolicies(unittest.TestCase):
             self.assertNotIn("hello", log)
             self.assertIn("10.43.0.1", log)  # the node's DNS answers
 
+    def test_a_pod_without_an_address_in_its_status_stays_closed_after_a_restart(self):
+        hooks = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations"
+        self.api.create(hooks, {"metadata": {"name": "down"}, "webhooks": [{
+            "name": "down.shop.example", "admissionReviewVersions": ["v1"], "sideEffects": "None",
+            "clientConfig": {"url": "https://127.0.0.1:1/"}, "objectSelector": {"matchLabels": {"app": "silent"}},
+            "rules": [{"operations": ["UPDATE"], "apiGroups": [""], "apiVersions": ["v1"], "resources": ["pods/status"]}]}]})
+        self.addCleanup(self.api.delete, hooks + "/down")
+        self.policy("closed", podSelector={"matchLabels": {"app": "silent"}}, policyTypes=["Ingress"])
+        self.start("shop", WAIT, self.agent.host)
+        self.api.create(self.core + "/pods", pod("silent", WEB, spec={"nodeName": self.agent.host.name}))
+        web = eventually(lambda: self.cluster.exec(self.space, "silent", "hostname", "-i", check=False).stdout.strip(), 40)
+        self.agent.process.stop()
+        self.agent.start()
+        self.start("later", WAIT, self.agent.host)  # it starts only after the new rules
+        self.assertNotIn("podIP", self.cluster.pod(self.space, "silent")["status"])
+        self.assertFalse(self.reaches("shop", web))
+        self.api.delete(self.policies + "/closed")
+        eventually(lambda: self.reaches("shop", web), 20, "an answer without the policy")
+
     def first_words(self, host, app, address):
         """What a pod hears that asks at once."""
         name = f"{app}-{host.name}"

@@ -76,9 +76,9 @@ def limit_of(pid, name):
     return next(line[len(name):].split()[:2] for line in read(pid, "limits").splitlines() if line.startswith(name))
 
 
-def assert_confined(test, pid, memory, user=NOBODY):
+def assert_confined(test, pid, memory, user=NOBODY, group=None):
     status = status_of(pid)
-    test.assertEqual((status["Uid"], status["Gid"], status["Groups"]), ([str(user)] * 4, [str(user)] * 4, []))
+    test.assertEqual((status["Uid"], status["Gid"], status["Groups"]), ([str(user)] * 4, [str(group or user)] * 4, []))
     for name in ("CapInh", "CapPrm", "CapEff", "CapAmb"):
         test.assertEqual(int(status[name][0], 16), 0, name)
     test.assertEqual((status["NoNewPrivs"], status["Seccomp"]), (["1"], ["2"]))
@@ -89,8 +89,8 @@ def assert_confined(test, pid, memory, user=NOBODY):
     test.assertEqual(limit_of(pid, "Max address space"), ["unlimited" if has_shadow_memory else str(memory)] * 2)
 
 
-def assert_isolated(test, pid, memory):
-    assert_confined(test, pid, memory)
+def assert_isolated(test, pid, memory, group=None):
+    assert_confined(test, pid, memory, group=group)
     test.assertEqual(int(status_of(pid)["CapBnd"][0], 16), 0)
     test.assertEqual(os.listdir(f"/proc/{pid}/root"), [])
     test.assertEqual([line.split()[1:3] + line.split()[3].split(",")[:1] for line in read(pid, "mounts").splitlines()],
@@ -122,7 +122,7 @@ class SandboxedServers(OnGateways):
         self.serve_host("api", 6443)
         self.make("httproutes", "api", {"parentRefs": [{"name": "front"}], "rules": [
             {"backendRefs": [{"name": "api", "port": 6443}]}]})
-        assert_isolated(self, self.child("mk-gateway"), 2 << 30)
+        assert_isolated(self, self.child("mk-gateway"), 2 << 30, group=65530)
         with open(os.path.join(self.host.folder, "roots.pem"), "w", encoding="ascii") as out:
             out.write(bundle["data"]["ca.crt"])
         validation = {"hostname": "kubernetes.default.svc", "wellKnownCACertificates": "System"}

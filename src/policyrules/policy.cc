@@ -1,13 +1,14 @@
-#include "policy.h"
+#include "mk/policyrules/policy.h"
 
 #include <netinet/in.h>
 
 #include <algorithm>
 #include <set>
 
+#include "mk/api/pods.h"
 #include "mk/api/views/networkingv1.h"
 
-namespace mk::networkpolicy {
+namespace mk::policyrules {
 namespace {
 
 namespace networkingv1 = api::networkingv1;
@@ -102,6 +103,27 @@ Result<std::size_t> cost_of(const Policy& policy) {
 
 }  // namespace
 
+api::JsonObject gateway_labels(const std::map<std::string, std::string>& further) {
+  api::JsonObject out;
+  out["k8s-app"] = api::kGatewayService;
+  for (const auto& [name, value] : further) out[name] = value;
+  return out;
+}
+
+// The node's other processes connect from its address or from that of its tunnel, the first of its range.
+std::vector<IpAddress> gateway_addresses(const api::GatewayEndpoint& gateway) {
+  if (!gateway.bridge) return {gateway.address};
+  const IpAddress& source = *gateway.bridge;
+  return {gateway.address, source, source.first_of(words_of(source.family()).bits - 1)};
+}
+
+bool PodSelector::matches(std::string_view pod_ns, const api::JsonObject* namespace_labels,
+                          const api::JsonObject& labels) const {
+  const bool is_in_namespace =
+      ns.empty() ? namespace_labels != nullptr && namespaces.matches(*namespace_labels) : ns == pod_ns;
+  return is_in_namespace && pods.matches(labels);
+}
+
 std::string PodSelector::str() const {
   return (ns.empty() ? "in " + namespaces.str() : "of " + ns) + ": " + pods.str();
 }
@@ -115,6 +137,35 @@ bool Peer::has_any(const std::vector<IpAddress>& addresses) const {
 
 std::string Peer::str() const {
   return pods ? pods->str() : range.str() + " except " + ranges_text(except);
+}
+
+bool Rule::admits(const GatewayPeer& gateway) const {
+  return anybody || std::ranges::any_of(peers, [&gateway](const Peer& peer) {
+           if (!peer.pods) return peer.has_any(gateway.addresses);
+           return gateway.labels &&
+                  peer.pods->matches(api::kGatewayNamespace, &gateway.namespace_labels, *gateway.labels);
+         });
+}
+
+bool Rule::opens(int protocol, int number, const std::vector<Port>& named_ports) const {
+  return ports.empty() || std::ranges::any_of(ports, [&](const Port& port) {
+           if (port.protocol != protocol) return false;
+           if (port.name.empty()) return port.first <= number && number <= port.last;
+           return std::ranges::count(named_ports, Port{protocol, number, number, port.name}) > 0;
+         });
+}
+
+std::vector<Port> read_named_ports(api::corev1::Pod pod) {
+  std::vector<Port> out;
+  const auto add = [&out](api::corev1::Container container) {
+    for (const auto port : container.ports())
+      if (const auto number = static_cast<int>(port.container_port()); !port.name().empty())
+        out.push_back({protocol_number(port.protocol()), number, number, std::string(port.name())});
+  };
+  for (const auto container : pod.spec().containers()) add(container);
+  for (const auto container : pod.spec().init_containers())
+    if (api::is_sidecar(container)) add(container);
+  return out;
 }
 
 int protocol_number(api::Enum<api::corev1::Protocol> protocol) {
@@ -143,4 +194,4 @@ Result<Policy> read_policy(const api::Object& object) {
   return out;
 }
 
-}  // namespace mk::networkpolicy
+}  // namespace mk::policyrules

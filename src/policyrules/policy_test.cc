@@ -1,10 +1,10 @@
-#include "policy.h"
+#include "mk/policyrules/policy.h"
 
 #include <catch2/catch.hpp>
 #include <random>
 
 using namespace mk;
-using namespace mk::networkpolicy;
+using namespace mk::policyrules;
 
 namespace {
 

@@ -1,0 +1,1 @@
+mk_room(policyrules FLOOR 2 USES base api)
