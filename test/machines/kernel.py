@@ -75,8 +75,6 @@ def main() -> int:
     machine = Machine(IMAGES / USUAL, IMAGES / USUAL / "kernel", {WEB: WEB_PORT})
     story = Story()
     command = f"./{arguments.unit.name}" if arguments.unit else f"python3 test/system/run.py --jobs 1 --mk ./{arguments.mk.name}"
-    if arguments.unit:
-        command = "modprobe br_netfilter; " + command  # in a cluster, the kubelet loads it
     words = " ".join(map(shlex.quote, arguments.words))
     try:
         prepare(machine, story)

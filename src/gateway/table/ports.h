@@ -5,9 +5,6 @@
 #include <string>
 #include <vector>
 
-#include <vector>
-#include "mk/base/ip.h"
-
 #include "mk/base/ip.h"
 
 namespace mk::gateway {
