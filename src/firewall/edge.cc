@@ -48,6 +48,7 @@ class EdgeRules {
     forwarding();
     out_.table("nat");
     origin_marks();
+    own_source();
     masquerading();
     out_.table("filter");
     from_cluster();
@@ -118,6 +119,18 @@ class EdgeRules {
     out_.add("! -s {} -m addrtype --dst-type LOCAL -j MARK --or-mark {:#x}", cluster_, kOutsideMark);
   }
 
+  // Without a tunnel, the other nodes admit this one only by the address that they know. The kernel may
+  // choose another one of the card, such as a temporary address of IPv6.
+  void own_source() {
+    out_.chain("MK-SOURCE");
+    if (!edge_.address || edge_.routing_nodes.empty()) return;
+    const std::string way = fmt::format("-o {} -d {}", edge_.routing_device, cluster_),
+                      own = edge_.address->str();
+    out_.add("{0} -m mark --mark {1:#x}/{1:#x} -j SNAT --to-source {2}{3}", way, kMasqueradeMark, own,
+             host_.has_random_fully ? " --random-fully" : "");
+    out_.add("{} ! -s {} -j SNAT --to-source {}", way, cluster_, own);
+  }
+
   void masquerading() {
     const char* masquerade = host_.has_random_fully ? "-j MASQUERADE --random-fully" : "-j MASQUERADE";
     out_.chain("MK-POSTROUTING");
@@ -159,7 +172,9 @@ class EdgeRules {
     for (const IpRange& source : edge_.routed_networks)
       for (const std::string& range : {cluster_, services_})
         out_.add("-s {} -m conntrack --ctorigdst {} -j ACCEPT", source.network().str(), range);
-    if (!host_.has_firewall) out_.add("-d {} -m conntrack --ctstate DNAT -j ACCEPT", cluster_);
+    if (host_.has_firewall) return;
+    out_.add("-d {} -m conntrack --ctstate DNAT -j ACCEPT", cluster_);
+    out_.add("-m mark --mark {0:#x}/{0:#x} -j ACCEPT", kMasqueradeMark);
   }
 
   // Pods use the Services that this node itself answers, DNS and the API among them.

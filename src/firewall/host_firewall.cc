@@ -54,7 +54,7 @@ void add_nftables_table(const netlink::RulesetTable& table, const std::vector<ne
     const auto last = std::find_if(rules.rbegin(), rules.rend(), in_chain);
     const bool by_default =
         chain.policy_drops || (last != rules.rend() && last->denies && !last->has_conditions);
-    out.fingerprint = hash64(fmt::format("{} {} {}", table.name, chain.name, by_default), out.fingerprint);
+    if (by_default) out.fingerprint = hash64(fmt::format("{} {}", table.name, chain.name), out.fingerprint);
     const auto may_deny = [&](const auto& rule) {
       return in_chain(rule) && (rule.denies || !rule.jump.empty());
     };

@@ -49,6 +49,7 @@ constexpr Jump kJumps[] = {
     {"nat", "PREROUTING", "MK-HOSTPORTS", Owner::kHostPorts, Place::kBack},
     {"nat", "OUTPUT", "MK-SERVICES", Owner::kServices, Place::kFront},
     {"nat", "OUTPUT", "MK-HOSTPORTS", Owner::kHostPorts, Place::kBack},
+    {"nat", "POSTROUTING", "MK-SOURCE", Owner::kPods, Place::kFront},
     {"nat", "POSTROUTING", "MK-POSTROUTING-PROXY", Owner::kServices, Place::kFront},
     {"nat", "POSTROUTING", "MK-POSTROUTING", Owner::kPods, Place::kBack},
     {"nat", "POSTROUTING", "MK-HOSTPORTS-MASQ", Owner::kHostPorts, Place::kBack},

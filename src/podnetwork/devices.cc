@@ -1,5 +1,7 @@
 #include "devices.h"
 
+#include <algorithm>
+
 #include "mk/base/files.h"
 #include "mk/base/log.h"
 #include "mk/netlink/sysctl.h"
@@ -76,20 +78,18 @@ Result<void> start_pod_link(Netlink& netlink, const LinkInfo& link, const std::v
   return ok();
 }
 
-Result<int> put_node_link(Netlink& netlink, const std::vector<firewall::Edge>& edges) {
+Result<int> put_node_link(Netlink& netlink, const std::vector<IpRange>& pods, bool ipv6) {
   constexpr int kMtuMax = 65535;  // the gate passes a packet of any card
   if (!netlink.link(firewall::kNodeLink))
     MK_TRY(netlink.add_veth({firewall::kNodeLink, firewall::kGateLink, -1, kMtuMax, kLinkMac, kLinkMac}));
   const auto node = netlink.link(firewall::kNodeLink), gate = netlink.link(firewall::kGateLink);
   if (!node || !gate) return Error(Reason::kInternalError, "the node's own link has vanished");
   MK_TRY(netlink.set_no_arp(gate->index));
-  for (const LinkInfo& link : {*node, *gate})
-    MK_TRY(start_veth(netlink, link, "2", of_family(edges, IpFamily::kV6) != nullptr));
+  for (const LinkInfo& link : {*node, *gate}) MK_TRY(start_veth(netlink, link, "2", ipv6));
   std::vector<IpRange> addresses;
-  for (const firewall::Edge& edge : edges)
-    if (edge.pods) addresses.push_back(gateway_of(*edge.pods));
+  std::ranges::transform(pods, std::back_inserter(addresses), gateway_of);
   // rp_filter drops all that a device without an address receives.
-  if (!edges.front().pods) addresses.push_back(IpRange::parse("169.254.42.1/32").value());
+  if (pods.empty()) addresses.push_back(IpRange::parse("169.254.42.1/32").value());
   MK_TRY(netlink.set_addresses(node->index, addresses));
   return node->index;
 }
@@ -107,6 +107,10 @@ Result<int> start_tunnel(Netlink& netlink, const char* name, const std::vector<I
 }
 
 void keep_to_gateway() {
+  // A new namespace inherits the host's value, and the scripts of VPN servers know only 0 and 1.
+  if (const char* name = netlink::forwarding_sysctl(IpFamily::kV4);
+      netlink::read_sysctl(name) == netlink::kOwnForwarding)
+    set_link_sysctl(name, "1", false);
   const std::string device = "net/ipv6/conf/eth0/";
   set_link_sysctl(device + "addr_gen_mode", "1", false);
   set_link_sysctl(device + "accept_ra", "0", false);

@@ -3,7 +3,6 @@
 #include <string>
 #include <vector>
 
-#include "mk/firewall/edge.h"
 #include "mk/firewall/interfaces.h"
 #include "mk/podnetwork/netlink.h"
 
@@ -29,8 +28,9 @@ void set_sysctls(bool tell);
 Result<int> start_tunnel(Netlink& netlink, const char* name, const std::vector<IpRange>& pods);
 // Brings up the host's end of a pod's link, with the node's address in each range of its pods.
 Result<void> start_pod_link(Netlink& netlink, const LinkInfo& link, const std::vector<IpRange>& pods);
-// Creates or repairs the pair of kNodeLink and kGateLink. Returns the index of the first.
-Result<int> put_node_link(Netlink& netlink, const std::vector<firewall::Edge>& edges);
+// Creates or repairs the pair of kNodeLink and kGateLink. Returns the index of the first. With CNI plugins,
+// `pods` is empty.
+Result<int> put_node_link(Netlink& netlink, const std::vector<IpRange>& pods, bool ipv6);
 // In a pod's namespace. Of IPv6 it has the addresses that it gets here, and no others. No pod is a router for
 // others. And the gateway leads some packets back to the link that they came from: it would tell the pod a
 // shorter way, which there is not.

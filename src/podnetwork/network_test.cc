@@ -164,7 +164,9 @@ TEST_CASE("nodes on one network are sent to without VXLAN where that is wanted",
   const auto routes = use(first, "10.42.1.0/24", "192.168.77.1", {second_peer, far_peer}, true);
   CHECK(routes.find("10.42.2.0/24 via 192.168.77.2 dev wan0") != std::string::npos);
   CHECK(routes.find("10.42.3.0/24 via 10.42.3.0 dev mkvx.1") != std::string::npos);
-  CHECK(first.fetch(second.serve("far")) == "stdout F far\n");
+  const std::string far = second.serve("far");
+  CHECK(first.fetch(far) == "stdout F far\n");
+  shell("ip address add 192.168.77.9/24 dev wan0; busybox ping -c 1 -W 20 -I 192.168.77.9 " + far);
   const auto before = use(first, "10.42.1.0/24", "192.168.77.1", {second_peer}, false);
   CHECK(before.find("wan0 proto") == before.rfind("wan0 proto"));  // the one to the network itself
   CHECK(before.find("10.42.2.0/24 via 10.42.2.0 dev mkvx.1") != std::string::npos);

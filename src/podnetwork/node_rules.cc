@@ -125,7 +125,9 @@ Result<void> NodeRules::write_family(const Edge& edge) {
                      "error", opened.error().message());
   }
   MK_TRY(write_edge(edge, host, saved));
-  if (ports_turn_ != 0) MK_TRY(write(family, Owner::kHostPorts, host_port_rules(family, ports_), saved));
+  // Until the runtime has told the ports, those of an earlier start stay.
+  if (ports_turn_ != 0 && (!ports_.empty() || saved.find("\n:MK-HOSTPORTS ") != std::string::npos))
+    MK_TRY(write(family, Owner::kHostPorts, host_port_rules(family, ports_), saved));
   auto& written = written_[family];
   if (std::ranges::none_of(written, [](const auto& each) { return each.second.saved.empty(); })) return ok();
   MK_ASSIGN(saved, firewall::save_rules(family));
@@ -149,7 +151,10 @@ Result<void> NodeRules::write_edge(const Edge& edge, firewall::EdgeHost host, st
 Result<void> NodeRules::open_gate(const Edge& edge, const firewall::HostFirewall& host,
                                   std::string_view saved) {
   MK_ASSIGN(Netlink netlink, Netlink::open());
-  MK_ASSIGN(const int index, put_node_link(netlink, edges_));
+  std::vector<IpRange> pods;
+  for (const Edge& each : edges_)
+    if (each.pods) pods.push_back(*each.pods);
+  MK_ASSIGN(const int index, put_node_link(netlink, pods, of_family(edges_, IpFamily::kV6) != nullptr));
   // firewalld drops an IPv6 packet unless the route to its source leads through the device of its arrival.
   const auto is_firewalld = [](const auto& chain) {
     return chain.tool == firewall::ForeignChain::Tool::kFirewalld;

@@ -116,8 +116,8 @@ std::vector<IpRange> own_routes(const Plan& plan) {
   return out;
 }
 
-Result<void> put_own_routes(Netlink& netlink, const Plan& plan, const std::vector<firewall::Edge>& edges) {
-  MK_ASSIGN(const int device, put_node_link(netlink, edges));
+Result<void> put_own_routes(Netlink& netlink, const Plan& plan) {
+  MK_ASSIGN(const int device, put_node_link(netlink, plan.pods(), plan.has_ipv6()));
   const auto wanted = own_routes(plan);
   for (const auto family : {IpFamily::kV4, IpFamily::kV6})
     for (const auto& route : netlink.routes(family, device))
@@ -216,6 +216,7 @@ std::vector<firewall::Edge> edges_of(const Plan& plan, const std::vector<PeerNod
                                                            IpSet(plan.routed_networks).ranges(family)});
     edge.relays = plan.relays && plan.encryption != Encryption::kOff;
     edge.routing_device = plan.device;
+    if (const IpAddress* own = of_family(plan.nodes, family)) edge.address = *own;
     for (const PeerNode& peer : peers) {
       if (way_to_peer(plan, peer) != Way::kPlain) continue;
       if (family == plan.outer.family())
@@ -265,13 +266,12 @@ rt::Task<Result<void>> RoutedNetwork::configure(PodNetworkConfig config) {
     shared->ipam.reserve(config.reserved_ips);
     shared->loaded = true;
     for (const auto& owner : std::exchange(shared->released, {})) MK_TRY(shared->ipam.release(owner));
+    MK_TRY(put_own_routes(netlink, plan));
     MK_TRY(put_vxlan(netlink, plan));
     MK_TRY(put_encryption(netlink, plan, folder + "/wireguard.key"));
     shared->plan = plan;
-    const auto edges = edges_of(plan, config.peers);
-    MK_TRY(put_own_routes(netlink, plan, edges));
     MK_TRY(repair_pod_links(netlink, plan, shared->ipam.leases()));
-    MK_TRY(shared->rules.configure(edges, plan.nodes));
+    MK_TRY(shared->rules.configure(edges_of(plan, config.peers), plan.nodes));
     set_sysctls(true);
     return plan;
   };
@@ -326,7 +326,7 @@ rt::Task<Result<void>> RoutedNetwork::set_peers(std::vector<PeerNode> peers) {
 Result<bool> RoutedNetwork::Shared::mend_links(Netlink& netlink) const {
   const auto own = netlink.link(firewall::kNodeLink), gate = netlink.link(firewall::kGateLink);
   const bool is_intact = own && gate && gate->is_up && has_routes(netlink, own->index, own_routes(plan));
-  if (!is_intact) MK_TRY(put_own_routes(netlink, plan, edges_of(plan, plain)));
+  if (!is_intact) MK_TRY(put_own_routes(netlink, plan));
   MK_ASSIGN(const bool repaired, repair_pod_links(netlink, plan, ipam.leases()));
   return repaired || !is_intact;
 }

@@ -17,6 +17,7 @@ struct Edge {
   std::vector<IpRange> routed_networks = {};  // the setting routed-networks
   std::vector<IpRange> routing_nodes = {};    // nodes and their pods that send to pods without a tunnel
   std::string routing_device = {};            // at which those arrive; "": any
+  std::optional<IpAddress> address = {};      // by which those know this node, with mk's own network
   std::vector<IpAddress> tunnel_peers = {};   // the nodes that send through VXLAN
   bool relays = false;                        // the node forwards from WireGuard to WireGuard
 
