@@ -1,3 +1,5 @@
+#include "doctor.h"
+
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -164,6 +166,23 @@ void print_verdict(const doctor::Scope& scope) {
 }
 
 }  // namespace
+
+preflight::CheckResults check_blocked_routes(const std::string& data_dir) {
+  AdminFlags flags;
+  if (read_invocation("doctor", flags, {"--data-dir", data_dir}).exit_code ||
+      !file_exists(data_dir + "/server") || !file_exists(flags.kubeconfig().file))
+    return {};
+  preflight::CheckResults out;
+  // The finding about a Service that admits nobody has only a next step.
+  for (const Finding& each : examine_cluster(flags).value_or(Verdict()).findings)
+    if (each.reason == "BlockedByPolicy" && each.advice.kind == Advice::Kind::kDecision) {
+      const RenderedFinding shown =
+          render(each, {.kubeconfig = flags.kubeconfig().file}, ContainerOutput::kOmitted);
+      out.push_back({preflight::CheckResult::Mark::kMissing, "upgrade", shown.about + ": " + shown.what,
+                     shown.advice.command});
+    }
+  return out;
+}
 
 int doctor(std::vector<std::string> arguments) {
   AdminFlags flags;

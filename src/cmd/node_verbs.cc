@@ -4,6 +4,7 @@
 #include <cstdio>
 #include <cstdlib>
 
+#include "doctor.h"
 #include "json_output.h"
 #include "mk/base/c_string.h"
 #include "mk/base/journal.h"
@@ -120,7 +121,7 @@ int check(std::vector<std::string> arguments) {
   const auto role = read_as_service(flags, arguments);
   if (!role.ok()) return refuse_start("check", role.error().message());
   if (const auto code = prepare_command("check", flags, false)) return *code;
-  if (is_upgrade) return preflight::check_upgrade(flags.options(), *is_json);
+  if (is_upgrade) return preflight::check_upgrade(flags.options(), *is_json, check_blocked_routes);
   if (needs_namespaces(flags.options())) {
     if (!flags.options().join.empty()) return refuse_start("check", kRootlessJoin);
     arguments.insert(arguments.begin(), "check");

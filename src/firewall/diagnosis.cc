@@ -31,6 +31,8 @@ std::string nftables_command(const ForeignChain& chain, const Traffic& traffic) 
     case Kind::kRoutedFromNode:
       return fmt::format("nft '{} {} saddr {} oifname \"{}*\" accept'", insert, ip, traffic.source,
                          kLinkPrefix);
+    case Kind::kToGate:
+      return fmt::format("nft '{} oifname \"{}*\" accept'", insert, kLinkPrefix);
     case Kind::kToPort:
       return fmt::format("nft '{} {} dport {} accept'", insert, traffic.protocol, traffic.port);
   }
@@ -69,6 +71,8 @@ std::string iptables_command(const ForeignChain& chain, const Traffic& traffic) 
       return fmt::format("{} -s {} -p udp --dport {} -j ACCEPT", insert, traffic.source, traffic.port);
     case Kind::kRoutedFromNode:
       return fmt::format("{} -s {} -o {}+ -j ACCEPT", insert, traffic.source, kLinkPrefix);
+    case Kind::kToGate:
+      return fmt::format("{} -o {}+ -j ACCEPT", insert, kLinkPrefix);
     case Kind::kToPort:
       if (is_ufw) return fmt::format("ufw allow {}/{}", traffic.port, traffic.protocol);
       return fmt::format("{} -p {} --dport {} -j ACCEPT", insert, traffic.protocol, traffic.port);
@@ -86,6 +90,8 @@ std::string describe(const Traffic& traffic) {
       return fmt::format("UDP port {}", traffic.port);
     case Kind::kRoutedFromNode:
       return "the packets from " + traffic.source;
+    case Kind::kToGate:
+      return "the packets that this node sends to pods";
     case Kind::kToPort:
       return fmt::format("port {}/{}", traffic.port, traffic.protocol);
   }
@@ -121,9 +127,13 @@ std::optional<Diagnosis> diagnose(const HostFirewall& firewall, const Traffic& t
   const bool mk_accepts_it = traffic.kind != Kind::kTunnel && traffic.kind != Kind::kToPort;
   const bool is_input = traffic.kind == Kind::kFromPodsToNode || !mk_accepts_it;
   const bool is_from_pods = traffic.kind == Kind::kForwardedFromPods || traffic.kind == Kind::kFromPodsToNode;
+  using netlink::FilterHook;
+  const FilterHook hook = is_input                        ? FilterHook::kInput
+                          : traffic.kind == Kind::kToGate ? FilterHook::kOutput
+                                                          : FilterHook::kForward;
   // 0 excludes the chain.
   const auto likelihood = [&](const ForeignChain& chain) {
-    if (chain.hook != (is_input ? netlink::FilterHook::kInput : netlink::FilterHook::kForward)) return 0;
+    if (chain.hook != hook) return 0;
     if (mk_accepts_it && !chain.precedes_mk) return 0;
     if (is_from_pods && chain.names_pod_links) return 1;
     return chain.denies_by_default ? 3 : 2;

@@ -79,6 +79,9 @@ class EdgeRules {
     // A pod of another node answers this node's own address over the plain network.
     out_.add("-s {} -m conntrack ! --ctstate RELATED,ESTABLISHED -j DROP", cluster_);
     for (const IpRange& source : edge_.routed_networks) out_.add("-s {} -j RETURN", source.network().str());
+    // A CNI plugin need not masquerade its pods.
+    if (!edge_.pods)
+      out_.add("-d {} -m conntrack --ctstate RELATED,ESTABLISHED --ctdir REPLY -j RETURN", cluster_);
     for (const std::string& range : {cluster_, services_}) out_.add("-d {} -j DROP", range);
   }
 
@@ -114,6 +117,7 @@ class EdgeRules {
     out_.add("-i {} -j MARK --set-xmark 0/{:#x}", kNodeLink, kOutsideMark);
     out_.add("-i {} -j RETURN", kNodeLink);
     for (const char* tunnel : tunnels_) out_.add("-i {} -j RETURN", tunnel);
+    for (const std::string& card : host_.forwarding_cards) out_.add("-i {} -j RETURN", card);
     for (const auto& [device, address] : host_.overlapping)
       out_.add("-i {} -d {} -j MARK --or-mark {:#x}", device, address.str(), kOutsideMark);
     out_.add("! -s {} -m addrtype --dst-type LOCAL -j MARK --or-mark {:#x}", cluster_, kOutsideMark);

@@ -15,13 +15,13 @@ bool has_any_of(std::string_view line, std::initializer_list<std::string_view> w
   return std::ranges::any_of(words, [line](auto word) { return line.find(word) != std::string_view::npos; });
 }
 
-// A translation would take a probe away from the input chains.
+// A translation would take a probe away. mk's chains stay, empty, so that their jumps keep their places.
 std::string foreign_iptables_rules(std::string_view saved) {
   std::string out;
   bool is_copied = true;
   for (const std::string_view line : split(saved, '\n')) {
     if (line.starts_with('*')) is_copied = line != "*nat";
-    if (is_copied && !line.starts_with('#') && !has_any_of(line, {":MK-", " MK-", "--match-set "}))
+    if (is_copied && !line.starts_with('#') && !has_any_of(line, {"-A MK-", "--match-set "}))
       out.append(line).push_back('\n');
   }
   return out;
@@ -46,18 +46,19 @@ Result<FirewallCopy> copy_firewall(IpFamily family, const HostFirewall& firewall
   // Tables that only nft can print have an outline at the end, which cannot be loaded.
   saved = saved.substr(0, saved.find("# Read over netlink"));
   FirewallCopy out{{{{iptables_program(family, "restore")}, foreign_iptables_rules(saved)}}};
-  const netlink::RulesetTable filter{family == IpFamily::kV4 ? "ip" : "ip6", "filter"};
-  std::set<netlink::RulesetTable> tables;
-  if (has_any_of(saved, {"# Table `filter' is incompatible"})) tables.insert(filter);
-  for (const ForeignChain& chain : firewall.chains) {
-    if (chain.hook != netlink::FilterHook::kInput) continue;
-    const bool is_saved = chain.table.family == filter.family && has_any_of(saved, {"(nf_tables)"}) &&
-                          has_any_of(saved, {"\n*" + chain.table.name + "\n"}) && chain.name == "INPUT";
-    if (!is_saved && (chain.tool == Tool::kNftables || chain.tool == Tool::kFirewalld))
-      tables.insert(chain.table);
-    if (chain.tool != Tool::kLegacyIptables) continue;
+  const bool has_legacy = std::ranges::count(firewall.chains, Tool::kLegacyIptables, &ForeignChain::tool) > 0;
+  if (has_legacy) {
     MK_ASSIGN(const std::string legacy, run_iptables({iptables_program(family, "legacy-save")}));
     out.parts.push_back({{iptables_program(family, "legacy-restore")}, foreign_iptables_rules(legacy)});
+  }
+  std::set<netlink::RulesetTable> tables;
+  for (const netlink::RulesetChain& chain : netlink::ruleset_chains()) {
+    const auto& [table_family, name] = chain.table;
+    const bool is_own_family = table_family == (family == IpFamily::kV4 ? "ip" : "ip6");
+    const bool is_saved =
+        is_own_family && has_any_of(saved, {"(nf_tables)"}) && has_any_of(saved, {"\n*" + name + "\n"});
+    if ((is_own_family || table_family == "inet") && !is_saved && name != "nat" && !name.starts_with("mk-"))
+      tables.insert(chain.table);
   }
   for (const auto& [table_family, name] : tables) {
     MK_ASSIGN(const std::string listed,

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <map>
 
+#include "forwarding_cards.h"
 #include "mk/base/files.h"
 #include "mk/base/hash.h"
 #include "mk/base/strings.h"
@@ -64,6 +65,9 @@ void add_nftables_table(const netlink::RulesetTable& table, const std::vector<ne
     out.chains.push_back({table.name == "firewalld" ? Tool::kFirewalld : Tool::kNftables, table, chain.name,
                           chain.hook.value_or(FilterHook::kForward), by_default, true, names_links,
                           names_bridge});
+    // firewalld accepts every translated packet before its zones.
+    if (chain.hook == FilterHook::kForward && table.name != "firewalld" && denies_by_card(rules, chain.name))
+      out.forwarding_cards.emplace("+");
   }
 }
 
@@ -87,17 +91,20 @@ void add_iptables_chain(IpFamily family, std::string_view saved, FilterHook hook
   chain.denies_by_default = saved.find(fmt::format("\n:{} DROP ", name)) != std::string_view::npos;
   chain.precedes_mk = false;
   bool may_deny = false, is_after_mk = false;
+  std::string_view last_target;
   for_each_rule(saved, [&](const SavedRule& rule) {
     if (rule.table != "filter" || rule.chain != name) return;
     if (rule.target.starts_with("MK-")) {
       is_after_mk |= rule.target == "MK-INPUT" || rule.target == "MK-FORWARD";
     } else if (rule.target != "ACCEPT" && rule.target != "LOG") {
       may_deny = true;
+      last_target = rule.is_unconditional() ? rule.target : "";
       chain.precedes_mk |= !is_after_mk;
       chain.denies_by_default |= rule.denies_all();
       if (rule.target.starts_with("ufw")) chain.tool = Tool::kUfw;
     }
   });
+  chain.denies_by_default |= chains_that_deny_all(saved).contains(last_target);
   out.fingerprint = hash64(fmt::format("{} {}", name, chain.denies_by_default), out.fingerprint);
   if (may_deny || chain.denies_by_default) out.chains.push_back(std::move(chain));
 }
@@ -109,6 +116,19 @@ bool has_legacy_filter_table(IpFamily family) {
 
 }  // namespace
 
+bool HostFirewall::has_input_chain() const {
+  return std::ranges::count(chains, FilterHook::kInput, &ForeignChain::hook) > 0;
+}
+
+HostFirewall HostFirewall::denying_own_links() const {
+  HostFirewall out = *this;
+  std::erase_if(out.chains, [](const ForeignChain& chain) {
+    return !chain.denies_by_default || chain.names_pod_links || chain.tool == Tool::kIptables ||
+           chain.tool == Tool::kUfw;
+  });
+  return out;
+}
+
 bool HostFirewall::denies_connections() const {
   return std::ranges::any_of(chains, [](const ForeignChain& chain) {
     return chain.hook == FilterHook::kInput && chain.denies_by_default;
@@ -119,10 +139,21 @@ HostFirewall read_host_firewall(IpFamily family, std::string_view saved) {
   HostFirewall out;
   add_nftables(family, uses_nftables(saved), out);
   for (const auto& [hook, name] : kFilterChains) add_iptables_chain(family, saved, hook, name, out);
-  for_each_rule(saved, [&out](const SavedRule& rule) {
-    if (!rule.chain.starts_with("MK-") && !rule.target.starts_with("MK-"))
-      out.fingerprint = hash64(rule.text, hash64(rule.chain, out.fingerprint));
+  bool names_bridge = false, names_links = false;
+  for_each_rule(saved, [&](const SavedRule& rule) {
+    if (rule.chain.starts_with("MK-") || rule.target.starts_with("MK-")) return;
+    out.fingerprint = hash64(rule.text, hash64(rule.chain, out.fingerprint));
+    names_bridge |= std::ranges::count(split(rule.text, ' '), kBridge) > 0;
+    names_links |= rule.text.find(kLinkPrefix) != std::string_view::npos;
   });
+  out.iptables_names_only_bridge = names_bridge && !names_links;
+  out.forwarding_cards.merge(cards_of_denying_rules(saved));
+  // Without a default of the input chains, a forward chain of nftables that denies by default is the
+  // firewall.
+  for (const ForeignChain& chain : out.chains)
+    if (chain.tool == Tool::kNftables && chain.hook == FilterHook::kForward && chain.denies_by_default &&
+        !out.denies_connections())
+      out.forwarding_cards.emplace("+");
   if (uses_nftables(saved) && has_legacy_filter_table(family))
     for (const auto& [hook, name] : kFilterChains)
       out.chains.push_back(

@@ -129,4 +129,12 @@ void for_each_rule(std::string_view saved, const std::function<void(const SavedR
   }
 }
 
+std::set<std::string_view> chains_that_deny_all(std::string_view saved) {
+  std::set<std::string_view> out;
+  for_each_rule(saved, [&out](const SavedRule& rule) {
+    if (rule.table == "filter" && rule.denies_all()) out.insert(rule.chain);
+  });
+  return out;
+}
+
 }  // namespace mk::firewall

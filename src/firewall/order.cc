@@ -75,30 +75,37 @@ std::string restore_input(const LinesByTable& tables) {
   return out;
 }
 
-// ufw logs all that reaches the first of its last chains as blocked.
-bool is_default_rule(const SavedRule& rule) {
-  return rule.denies_all() || rule.target.ends_with("-after-logging-forward");
+// ufw logs all that reaches the first of its last chains as blocked. A chain that ends by denying everything
+// is the default only as the last rule; elsewhere it may be a list of exceptions, as DOCKER-USER often is.
+std::vector<SavedRule>::iterator find_default(std::vector<SavedRule>& chain, std::string_view saved) {
+  const auto found = std::ranges::find_if(chain, [](const SavedRule& rule) {
+    return rule.denies_all() || rule.target.ends_with("-after-logging-forward");
+  });
+  const auto last = std::find_if(chain.rbegin(), chain.rend(),
+                                 [](const SavedRule& rule) { return !rule.target.starts_with("MK-"); });
+  const bool is_default = found == chain.end() && last != chain.rend() && last->is_unconditional() &&
+                          last->target != "DOCKER-USER" && chains_that_deny_all(saved).contains(last->target);
+  return is_default ? std::next(last).base() : found;
 }
 
 // The jump moves only past rules that deny, because other programs also keep rules at the end.
-std::string put_before_default(const Jump& jump, std::vector<SavedRule>& chain) {
+std::string put_before_default(const Jump& jump, std::vector<SavedRule>& chain, std::string_view saved) {
   const auto is_jump = [&jump](const SavedRule& rule) { return jump.is(rule); };
   const auto may_deny = [](const SavedRule& rule) {
     return rule.target == "DROP" || rule.target == "REJECT" || rule.target.starts_with("ufw");
   };
-  const auto present = std::ranges::find_if(chain, is_jump);
-  const auto end = std::ranges::find_if(chain, is_default_rule);
+  const auto present = std::ranges::find_if(chain, is_jump), end = find_default(chain, saved);
   if (present < end && std::none_of(present, end, may_deny)) return "";
   std::string out;
   for (auto count = std::erase_if(chain, is_jump); count > 0; --count)
     out += fmt::format("-D {} {}\n", jump.from, jump.text());
-  const auto place = std::ranges::find_if(chain, is_default_rule);
-  return out + fmt::format("-I {} {} {}\n", jump.from, place - chain.begin() + 1, jump.text());
+  return out +
+         fmt::format("-I {} {} {}\n", jump.from, find_default(chain, saved) - chain.begin() + 1, jump.text());
 }
 
 // `chain` has the rules of the jump's chain, and is changed as the returned lines change the kernel's.
-std::string add_jump(const Jump& jump, std::vector<SavedRule>& chain) {
-  if (jump.place == Place::kBeforeDefault) return put_before_default(jump, chain);
+std::string add_jump(const Jump& jump, std::vector<SavedRule>& chain, std::string_view saved) {
+  if (jump.place == Place::kBeforeDefault) return put_before_default(jump, chain, saved);
   std::string out;
   // Release 68344e7 appended these jumps, without a comment.
   const auto is_misplaced = [&jump](const SavedRule& rule) {
@@ -136,7 +143,7 @@ std::string missing_jumps(std::string_view saved, Owner owner) {
   LinesByTable out;
   for (const Jump& jump : kJumps) {
     if (jump.owner != owner) continue;
-    if (const std::string lines = add_jump(jump, chains[{jump.table, jump.from}]); !lines.empty())
+    if (const std::string lines = add_jump(jump, chains[{jump.table, jump.from}], saved); !lines.empty())
       out[jump.table] += lines;
   }
   return restore_input(out);

@@ -49,6 +49,7 @@ void read_expression(std::string_view expression, RulesetRule& rule) {
   if (name == "immediate") {
     const auto verdict = find_attribute(find_attribute(data, NFTA_IMMEDIATE_DATA), NFTA_DATA_VERDICT);
     rule.denies |= number_in(verdict, NFTA_VERDICT_CODE) == std::uint64_t{NF_DROP};
+    rule.accepts |= number_in(verdict, NFTA_VERDICT_CODE) == std::uint64_t{NF_ACCEPT};
     rule.jump = text_in(verdict, NFTA_VERDICT_CHAIN);
   } else if (name == "reject" ||
              (name == "target" && text_in(data, 1) == "REJECT")) {  // 1 is NFTA_TARGET_NAME
@@ -58,6 +59,9 @@ void read_expression(std::string_view expression, RulesetRule& rule) {
     rule.translates_source = true;
   } else if (name != "counter" && name != "log") {
     rule.has_conditions = true;
+    const auto key = name == "meta" ? number_in(data, NFTA_META_KEY) : std::nullopt;
+    for (const std::uint64_t card : {NFT_META_IIF, NFT_META_IIFNAME, NFT_META_IIFGROUP})
+      rule.matches_card |= key == card;
   }
 }
 

@@ -43,11 +43,15 @@ std::map<std::string, Finding> blocked_port_findings(const std::vector<OpenPort>
     if (admitted.contains(key_of(port)) || (is_node_port(port) && have_other_ways.contains(port.owner)) ||
         out.size() == kBlockedPortsMax)
       continue;
-    const AdviceStep command{AdviceStep::Kind::kMachine, port.firewall.command};
-    out.try_emplace(
-        key_of(port), "", FindingReason("PortBlocked"),
-        fmt::format("the firewall of this machine blocks port {} ({})", key_of(port), port.cause),
-        Advice::decision({command}, "if other machines should reach that port").on("that machine"));
+    const Advice advice =
+        port.firewall.command.empty()
+            ? Advice::next_step(AdviceStep::on_machine("mk status --ports"),
+                                "then let the firewall forward packets to the pod's address and port")
+            : Advice::decision({{AdviceStep::Kind::kMachine, port.firewall.command}},
+                               "if other machines should reach that port");
+    out.try_emplace(key_of(port), "", FindingReason("PortBlocked"),
+                    fmt::format("the firewall of this machine blocks port {} ({})", key_of(port), port.cause),
+                    advice.on("that machine"));
   }
   return out;
 }

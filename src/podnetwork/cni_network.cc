@@ -282,7 +282,8 @@ rt::Task<Result<std::vector<std::string>>> CniNetwork::attach(std::string sandbo
         std::exchange(warned_, true))
       continue;
     kLog.warn(
-        "the CNI plugins give pods addresses outside of --cluster-cidr: names do not resolve there; give "
+        "the CNI plugins give pods addresses outside of --cluster-cidr: they reach neither Services nor DNS; "
+        "give "
         "plugins and servers the same range",
         "address", text, "cluster-cidr", ranges_text(config_.cluster));
   }

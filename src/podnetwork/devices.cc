@@ -66,7 +66,7 @@ void set_sysctls(bool tell) {
   // A node's packets may arrive through a tunnel although the route back to it is the plain network. The
   // kernel applies the greater of a device's value and "all", so loose mode (2) also holds on a strict host
   // (1).
-  for (const char* name : {kVxlan, kWireGuardDevice})
+  for (const char* name : {kVxlan, kWireGuardDevice, firewall::kNodeLink})
     set_link_sysctl(std::string("net/ipv4/conf/") + name + "/rp_filter", "2", false);
   // The first release's pods look for their neighbours on the bridge.
   set_link_sysctl(std::string("net/ipv4/conf/") + kBridge + "/proxy_arp", "1", false);

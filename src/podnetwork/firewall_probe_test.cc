@@ -58,3 +58,48 @@ TEST_CASE("a copy of the firewall shows whom it admits to each port", "[root]") 
   CHECK(probe_firewall({closed}).front().kind == PortAdmission::Kind::kOpen);
   one.leave();
 }
+
+TEST_CASE("a published port must pass every chain that meets its packets", "[root]") {
+  if (skip_without_network()) return;
+  using enum PortAdmission::Kind;
+  struct Case {
+    const char* rules;
+    PortAdmission::Kind result;
+    bool has_command = false;
+  };
+  const std::string input = "iptables -P INPUT DROP; iptables -A INPUT -p tcp --dport 80 -j ACCEPT; ";
+  const std::string bans = "iptables -A INPUT -s 192.0.2.7 -j DROP; ";
+  const auto [prefix, each] = GENERATE_COPY(table<std::string, Case>({
+      {input, {"iptables -P FORWARD DROP", kOpen}},
+      {input, {"iptables -N log; iptables -A log -j DROP; iptables -A FORWARD -j log", kOpen}},
+      {input, {"iptables -I INPUT -p tcp --dport 80 -j REJECT", kBlocked, true}},
+      {input, {"iptables -A FORWARD -i wan0 -j DROP", kBlocked}},
+      {bans, {"iptables -N USER; iptables -A USER -i wan0 -j DROP; iptables -A FORWARD -j USER", kBlocked}},
+      {bans, {"iptables -A FORWARD ! -i wan0 -j DROP", kOpen}},
+      {bans,
+       {"nft 'table inet f { chain c { type filter hook forward priority 0; iifname wan0 drop; }; }'",
+        kBlocked}},
+      {"", {"nft 'table inet f { chain c { type filter hook output priority 0; policy drop; }; }'", kOpen}},
+      {input,
+       {"nft 'table inet f { chain c { type filter hook output priority 0; policy drop; }; }'", kBlocked,
+        true}},
+      {input,
+       {"nft 'table inet f { chain c { type filter hook prerouting priority 0; fib saddr . iif oif missing "
+        "drop; }; }'",
+        kBlocked}},
+  }));
+  INFO(prefix << each.rules);
+  const Namespace one, two;
+  connect(one, two);
+  one.enter();
+  shell(prefix + each.rules);
+  const ProbedPort port{"wan0", IpRange::parse("192.168.77.1/24").value(), "tcp", 80, true};
+  const PortAdmission found = probe_firewall({port}).front();
+  CHECK(found.kind == each.result);
+  REQUIRE(found.command.empty() != each.has_command);
+  if (each.has_command) {
+    shell(found.command);
+    CHECK(probe_firewall({port}).front().kind == kOpen);
+  }
+  one.leave();
+}

@@ -117,7 +117,8 @@ Result<void> NodeRules::write_family(const Edge& edge) {
   firewall::EdgeHost host = hosts_[family] = observe_host(edge, netlink);
   host.has_firewall = others.denies_connections();
   host.has_random_fully = has_random_fully_;
-  if (!others.chains.empty()) {
+  host.forwarding_cards = others.forwarding_cards;
+  if (others.has_input_chain() && !others.forwarding_cards.contains("+")) {
     const auto opened = open_gate(edge, others, saved);
     host.uses_gate = opened.ok();
     if (!opened.ok() && host.has_firewall && !std::exchange(has_told_of_gate_, true))

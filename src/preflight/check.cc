@@ -157,13 +157,15 @@ int check(instance::Options options, bool is_json, Result<void> settings) {
   return 2;
 }
 
-int check_upgrade(const instance::Options& options, bool is_json) {
+int check_upgrade(const instance::Options& options, bool is_json, ClusterCheck* check_cluster) {
   if (::geteuid() != 0) {
     std::fputs("mk check: run it as root: it reads the firewall's rules\n", stderr);
     return 2;
   }
   CheckReport report(is_json);
-  report.add(check_closing_ports(options.data_dir));
+  const CheckResults ports = check_closing_ports(options.data_dir);
+  report.add(ports);
+  if (!ports.empty()) report.add(check_cluster(options.data_dir));
   report.finish("be upgraded without cutting off traffic");
   constexpr int kCutsTraffic = 3;  // the install script stops only at this exit code
   return report.is_complete() ? 0 : kCutsTraffic;

@@ -16,14 +16,10 @@ namespace {
 
 using firewall::ForeignChain;
 
-// mk puts its own rules before those in the chains of iptables.
-CheckResults pod_traffic_denials(firewall::HostFirewall host, IpFamily family, CheckResult::Mark mark,
+CheckResults pod_traffic_denials(const firewall::HostFirewall& all, IpFamily family, CheckResult::Mark mark,
                                  const char* subject) {
   using Kind = firewall::Traffic::Kind;
-  std::erase_if(host.chains, [](const ForeignChain& chain) {
-    return !chain.denies_by_default || chain.names_pod_links || chain.tool == ForeignChain::Tool::kIptables ||
-           chain.tool == ForeignChain::Tool::kUfw;
-  });
+  const firewall::HostFirewall host = all.denying_own_links();
   CheckResults out;
   for (const Kind kind : {Kind::kForwardedFromPods, Kind::kFromPodsToNode})
     if (const auto found = firewall::diagnose(host, {kind, family});
@@ -38,8 +34,15 @@ CheckResults check_rules_for_bridge(firewall::HostFirewall host, IpFamily family
     return !chain.names_pod_bridge ||
            (chain.tool == ForeignChain::Tool::kFirewalld && !file_exists("/etc/mk/no-exemptions"));
   });
-  CheckResults out = pod_traffic_denials(std::move(host), family, CheckResult::Mark::kMissing, "upgrade");
+  CheckResults out = pod_traffic_denials(host, family, CheckResult::Mark::kMissing, "upgrade");
   for (CheckResult& each : out) each.text = "new pods are not on the bridge mk0, and " + each.text;
+  if (out.empty() && (host.iptables_names_only_bridge ||
+                      std::ranges::count(host.chains, false, &ForeignChain::names_pod_links) > 0))
+    out.push_back(
+        {CheckResult::Mark::kMissing, "upgrade",
+         "new pods are not on the bridge mk0, which rules of the firewall name; add the same rules for "
+         "the links vethmk+, or \"vethmk*\" in nftables",
+         ""});
   return out;
 }
 
@@ -54,8 +57,9 @@ CheckResults check_published_ports(const api::Json& note) {
                                : each.firewall.kind == Kind::kLimited
                                    ? "would close except for " + each.firewall.detail
                                    : "may close";
-    const std::string text = fmt::format("the firewall does not allow port {} of {} ({}), so it {}",
-                                         each.name(), excerpt(each.owner), excerpt(each.cause), effect);
+    const std::string text = fmt::format("the firewall{} does not allow port {} of {} ({}), so it {}",
+                                         each.firewall.is_by_input ? "" : "'s forwarding", each.name(),
+                                         excerpt(each.owner), excerpt(each.cause), effect);
     const auto [entry, is_new] =
         out.try_emplace(text + each.firewall.command,
                         CheckResult{CheckResult::Mark::kMissing, "upgrade", text, each.firewall.command});

@@ -11,7 +11,8 @@ namespace mk::preflight {
 // ports.
 CheckResults check_host_firewall(IpFamily family);
 
-// What would be cut off if this release took over the rules that an earlier one has left in force.
+// What would be cut off if this release took over the rules that an earlier one has left in force. The result
+// is empty only if there are no such rules.
 CheckResults check_closing_ports(const std::string& data_dir);
 
 }  // namespace mk::preflight

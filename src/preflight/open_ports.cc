@@ -2,15 +2,16 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <array>
 #include <map>
+#include <set>
 
 #include "mk/base/finding.h"
 #include "mk/base/ip_set.h"
 #include "mk/base/strings.h"
 #include "mk/base/terminal_text.h"
 #include "mk/firewall/interfaces.h"
-#include "mk/firewall/iptables.h"
 
 namespace mk::preflight {
 namespace {
@@ -45,6 +46,59 @@ std::optional<PortOwner> socket_owner(const api::Json& note, const PortKey& key,
                          : PortOwner{"program " + program, ""};
 }
 
+// The card that has the address, or else one of its network, or else the first of its family.
+std::optional<std::pair<std::string, IpRange>> card_towards(const IpAddress& address,
+                                                            const std::vector<netlink::Device>& devices,
+                                                            bool with_loopback = true) {
+  std::optional<std::pair<std::string, IpRange>> out;
+  int best = 0;
+  for (const netlink::Device& device : devices)
+    for (const auto& [range, label] : device.addresses) {
+      const bool is_card = device.name != "lo" && !firewall::is_own_interface(device.name) &&
+                           range.address.names_one_machine() && range.family() == address.family();
+      const int rank = range.address == address && (is_card || with_loopback) ? 3
+                       : !is_card                                             ? 0
+                       : range.contains(address)                              ? 2
+                                                                              : 1;
+      if (rank <= best) continue;
+      best = rank;
+      out = {device.name, range};
+    }
+  return out;
+}
+
+// A load balancer that has one of this node's addresses has those of other nodes too, which never arrive
+// here.
+void add_routed_addresses(const api::Json& note, const std::vector<netlink::Device>& devices,
+                          std::vector<OpenPort>& out) {
+  std::set<std::tuple<std::string, std::string, PortKey>> served;
+  for (const OpenPort& each : out) served.emplace(each.owner, each.cause, PortKey(each.port, each.protocol));
+  std::vector<OpenPort> routed;
+  for (const api::Json& entry : api::list(note, "rules")) {
+    const auto range = IpRange::parse(api::str(entry, "addresses"));
+    const auto [owner, cause, hides, is_translated] = owner_in(entry);
+    const PortKey key = port_key(entry);
+    const bool is_balancer = cause.starts_with("LoadBalancer");
+    const bool is_pooled = entry.as_object().contains("pooled") && entry.at("pooled") == true;
+    if (!range || range->size() != 1 || is_pooled || !(is_balancer || cause.starts_with("externalIPs")) ||
+        (is_balancer && served.contains({owner, cause, key})))
+      continue;
+    if (const auto card = card_towards(range->address, devices);
+        card && card->second.address != range->address)
+      routed.push_back({{card->first,
+                         {range->address, card->second.prefix},
+                         key.second,
+                         static_cast<int>(key.first),
+                         true,
+                         false},
+                        owner,
+                        cause,
+                        ""});
+  }
+  std::ranges::stable_sort(routed, {}, &OpenPort::address);
+  out.insert(out.end(), routed.begin(), routed.end());
+}
+
 using Admission = podnetwork::PortAdmission::Kind;
 
 std::string firewall_clause(const podnetwork::PortAdmission& firewall) {
@@ -54,7 +108,8 @@ std::string firewall_clause(const podnetwork::PortAdmission& firewall) {
     case Admission::kLimited:
       return "; the firewall admits only " + firewall.detail;
     case Admission::kBlocked:
-      return "; blocked by the firewall";
+      return firewall.is_by_input ? "; blocked by the firewall"
+                                  : "; blocked by a rule of the firewall for forwarded packets";
     case Admission::kUnknown:
       return "; the firewall may block it: " + excerpt(firewall.detail);
   }
@@ -97,45 +152,31 @@ std::vector<OpenPort> open_ports(const api::Json& note, const std::vector<netlin
       }
       for (const auto& [key, rule] : rules) ports[key] = {rule.owner, rule.cause, ports[key].owner, true};
       for (const auto& [key, each] : ports)
-        out.push_back({{device.name, own.range, key.second, static_cast<int>(key.first)},
+        out.push_back({{device.name, own.range, key.second, static_cast<int>(key.first), each.is_translated},
                        each.owner,
                        each.cause,
-                       each.hides,
-                       each.is_translated});
+                       each.hides});
     }
+  add_routed_addresses(note, devices, out);
   return out;
 }
 
+// An address of the pool is on the loopback device, but its packets arrive at a card.
 void ask_firewall(std::vector<OpenPort>& ports) {
-  // An address of the pool is on the loopback device, but its packets arrive at the card of its network.
   const auto devices = netlink::network_devices();
-  const auto on_card = [&devices](podnetwork::ProbedPort port) {
-    for (const netlink::Device& device : devices)
-      for (const netlink::DeviceAddress& own : device.addresses)
-        if (port.device == "lo" && device.name != "lo" && own.range.contains(port.address.address))
-          port = {device.name, {port.address.address, own.range.prefix}, port.protocol, port.port};
-    return port;
-  };
   std::vector<podnetwork::ProbedPort> probed;
   std::vector<OpenPort*> asked;
   for (OpenPort& port : ports) {
-    if (const auto arrival = on_card(port); port.is_for_other_machines() && arrival.device != "lo") {
-      probed.push_back(arrival);
-      asked.push_back(&port);
-    }
+    const auto card = port.device == "lo" ? card_towards(port.address.address, devices, false)
+                                          : std::pair(port.device, port.address);
+    if (!port.is_for_other_machines() || !card) continue;
+    podnetwork::ProbedPort& arrival = probed.emplace_back(port);
+    arrival.device = card->first;
+    arrival.address.prefix = card->second.prefix;
+    asked.push_back(&port);
   }
   auto admissions = podnetwork::probe_firewall(probed);
-  std::map<IpFamily, bool> has_gate;
-  for (std::size_t i = 0; i < asked.size(); ++i) {
-    OpenPort& port = *asked[i];
-    port.firewall = std::move(admissions[i]);
-    // Without the gate, the input chains never see a translated port.
-    if (!port.is_translated || port.firewall.kind == Admission::kOpen) continue;
-    const IpFamily family = port.address.family();
-    if (!has_gate.contains(family)) has_gate[family] = firewall::has_gate(family);
-    if (!has_gate[family])
-      port.firewall = {Admission::kUnknown, "its forwarding rules decide on this kernel"};
-  }
+  for (std::size_t i = 0; i < asked.size(); ++i) asked[i]->firewall = std::move(admissions[i]);
 }
 
 api::JsonArray ports_json(const std::vector<OpenPort>& ports) {

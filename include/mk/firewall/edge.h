@@ -1,6 +1,7 @@
 #pragma once
 
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -34,6 +35,7 @@ struct EdgeHost {
   };
   std::vector<Address> overlapping = {};  // its addresses in networks that overlap the cluster's ranges
   std::vector<std::string> bridges = {};  // of other programs, whose frames br_netfilter shows to iptables
+  std::set<std::string> forwarding_cards = {};  // what arrives there does not pass the gate
   bool has_former_bridge = false;
   bool forwards_only_for_mk = false;  // no other program has turned forwarding on
   bool has_firewall = false;          // it denies connections to the machine by default

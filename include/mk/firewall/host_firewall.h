@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -30,7 +31,16 @@ struct HostFirewall {
   std::vector<ForeignChain> chains;  // the input, forward and output chains that can deny a packet
   std::uint64_t fingerprint = 0;     // changes with the rules of other programs, but not with those of mk
 
+  // At these cards the forwarding rules decide about published ports, because they deny by the card. "+" is
+  // every card.
+  std::set<std::string> forwarding_cards;
+  bool iptables_names_only_bridge =
+      false;  // its rules name the bridge of earlier releases, but not the links
+
+  bool has_input_chain() const;
   bool denies_connections() const;  // by default; a forwarding policy such as Docker's does not
+  // Only the chains that deny by default, that mk cannot override, and whose tables do not name its links.
+  HostFirewall denying_own_links() const;
 };
 
 // `saved` is the family's output of iptables-save. Blocking.
@@ -38,7 +48,14 @@ HostFirewall read_host_firewall(IpFamily family, std::string_view saved);
 
 // What a chain may have denied.
 struct Traffic {
-  enum class Kind : std::uint8_t { kForwardedFromPods, kFromPodsToNode, kTunnel, kRoutedFromNode, kToPort };
+  enum class Kind : std::uint8_t {
+    kForwardedFromPods,
+    kFromPodsToNode,
+    kTunnel,
+    kRoutedFromNode,
+    kToPort,
+    kToGate
+  };
 
   Kind kind = Kind::kForwardedFromPods;
   IpFamily family = IpFamily::kV4;

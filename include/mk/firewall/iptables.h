@@ -1,6 +1,7 @@
 #pragma once
 
 #include <functional>
+#include <set>
 #include <string>
 #include <string_view>
 
@@ -39,8 +40,11 @@ struct SavedRule {
   std::string_view text;    // what follows the chain's name
   std::string_view target;  // the argument of -j or -g
 
+  bool is_unconditional() const { return text.starts_with("-j ") || text.starts_with("-g "); }
   bool denies_all() const { return text == "-j DROP" || text.starts_with("-j REJECT"); }
 };
 void for_each_rule(std::string_view saved, const std::function<void(const SavedRule&)>& visit);
+// The chains of the table filter that have a rule which denies every packet, such as one that logs and drops.
+std::set<std::string_view> chains_that_deny_all(std::string_view saved);
 
 }  // namespace mk::firewall

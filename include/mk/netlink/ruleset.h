@@ -29,8 +29,10 @@ struct RulesetRule {
   std::string jump;                // the chain that it jumps or goes to
   bool denies = false;             // it drops or rejects
   bool translates_source = false;  // it masquerades
+  bool accepts = false;
   bool has_conditions = false;
-  std::string expressions;  // in the kernel's encoding
+  bool matches_card = false;  // it looks at the device of a packet's arrival
+  std::string expressions;    // in the kernel's encoding
 };
 
 std::vector<RulesetChain> ruleset_chains();

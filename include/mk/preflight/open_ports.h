@@ -14,7 +14,7 @@ namespace mk::preflight {
 
 struct OpenPort : podnetwork::ProbedPort {
   std::string owner, cause, hides;
-  bool is_translated = false;  // a rule of mk leads it to a pod or a Service
+
   podnetwork::PortAdmission firewall = {};
 
   std::string name() const { return std::to_string(port) + "/" + protocol; }

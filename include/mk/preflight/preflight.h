@@ -16,9 +16,6 @@ namespace mk::preflight {
 // `settings`: whether a start would accept the options.
 int check(instance::Options options, bool is_json, Result<void> settings);
 
-// `mk check --upgrade`, which the install script runs before it replaces anything.
-int check_upgrade(const instance::Options& options, bool is_json);
-
 // What `mk check` says of one thing. Unlike a Finding, it may be good news.
 struct CheckResult {
   enum class Mark { kOk, kNote, kMissing };  // a note: mk runs, with the limits that the text tells
@@ -30,6 +27,10 @@ struct CheckResult {
 };
 
 using CheckResults = std::vector<CheckResult>;
+
+// `mk check --upgrade`, which the install script runs before it replaces anything.
+using ClusterCheck = CheckResults(const std::string& data_dir);
+int check_upgrade(const instance::Options& options, bool is_json, ClusterCheck* check_cluster);
 
 // The output of `mk check`. As text, each finding appears at once, because the next one may take a while.
 class CheckReport {

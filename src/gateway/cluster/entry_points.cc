@@ -70,6 +70,9 @@ class PortReader {
     if (closed_by.empty()) {
       // A port of the node is open to all, whatever the Service says.
       if (service_.ranges && direct != exposed) out_.limited[name] = *service_.ranges;
+    } else if (!direct.empty() && !placement().empty()) {
+      out_.limited[name] = {};
+      out_.unusable[placement()];
     } else if (!direct.empty()) {
       port = direct;
     } else if (has_node_port && !field(name, "nodeport").empty()) {
@@ -91,6 +94,10 @@ class PortReader {
     const bool is_exposed = is_on_service && service_.closed_by.empty();
     const std::string port = is_exposed ? exposed_port(name) : field(name, "hostport");
     if (port.empty() || field(name, "enabled") == "false") return;
+    if (!is_exposed && !placement().empty()) {
+      out_.unusable[placement()];
+      return;
+    }
     if (service_.ranges && port != field(name, "hostport")) out_.limited[name] = *service_.ranges;
     out_.settings["entry-points"] += name + "=" + port + (is_udp ? "/udp," : ",");
     erase(name, {"port", "exposedport", "hostport", "protocol", "expose", "expose.default"});
@@ -136,6 +143,14 @@ class PortReader {
     if (std::string port = field(name, "exposedport"); !port.empty()) return port;
     if (name == "web") return "80";
     return name == "websecure" ? "443" : field(name, "port");
+  }
+  // The value that keeps Traefik's pod, and so its ports on the node, from some nodes; "": none.
+  std::string placement() const {
+    for (const auto& [path, value] : values_)
+      if ((path.starts_with("nodeselector.") && !path.ends_with("kubernetes.io/os")) ||
+          path.starts_with("affinity.nodeaffinity.required"))
+        return path;
+    return "";
   }
   // Where the pod of web or websecure listens on its node, without the Service; "": nowhere.
   std::string direct_port(const std::string& name) const {

@@ -17,7 +17,7 @@ struct ValueRow {
 };
 constexpr ValueRow kValueRows[] = {
     {ValueEffect::kHarmless, R"([^=]*=$)"},  // the chart's templates take "" for an absent value
-    {ValueEffect::kCloses, R"(deployment\.enabled=false)"},
+    {ValueEffect::kCloses, R"(deployment\.enabled=false|(deployment\.)?replicas=0$)"},
     {ValueEffect::kHarmless, R"((enabled=true|experimental\.plugins\.enabled=false)$)"},
     // Traefik's pod and its installation. Traefik reads no setting from variables while it has arguments.
     {ValueEffect::kHarmless,

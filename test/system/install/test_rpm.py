@@ -52,7 +52,8 @@ class Rpm(test_install.Release):
         first, second = self.build(1), self.build(2)
         self.assertEqual(self.inside(f"rpm -qpR {first} | grep -v ^rpmlib | sort -u"), "/bin/sh\n")
         self.assertEqual(self.calls_of(f"{RPM} -i {first}"),
-                         ["systemctl -q enable mk", "systemctl daemon-reload", "systemctl restart --no-block mk"])
+                         ["systemctl -q enable mk", "systemctl daemon-reload", "mk1 check --upgrade",
+                          "systemctl restart --no-block mk"])
         self.assertEqual(self.inside("cat /etc/mk/service.args; stat -c '%a %U' /etc/mk/service.args /usr/bin/mk"),
                          "server\n600 root\n755 root\n")
         self.assertEqual(self.inside(EXEMPTIONS), "1\n")
@@ -61,7 +62,8 @@ class Rpm(test_install.Release):
 
         self.inside("echo agent --node-name edge > /etc/mk/service.args; mkdir -p /var/lib/mk/server")
         self.assertEqual(self.calls_of(f"{RPM} -U {second}"),
-                         ["systemctl daemon-reload", "systemctl restart --no-block mk", "systemctl daemon-reload"])
+                         ["systemctl daemon-reload", "mk2 check --upgrade", "systemctl restart --no-block mk",
+                          "systemctl daemon-reload"])
         self.assertEqual(self.inside(f"{RPM} -V mk; cat /etc/mk/service.args"), "agent --node-name edge\n")
 
         self.assertEqual(self.calls_of(f"{RPM} -e mk"), ["systemctl -q disable mk", "systemctl stop mk mk-shutdown",

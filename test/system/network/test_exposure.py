@@ -3,7 +3,7 @@
 import os
 import unittest
 
-from exposure.site import BALANCER, HOST_PORT, NODE_PORT, PORT, Site
+from exposure.site import BALANCER, BALANCER_NODE_PORT, CARD, HOST_PORT, NODE_PORT, PORT, Site
 from exposure.trial import STEPS, Layout, Trial, plan
 from lab import fixture
 from lab.wait import eventually
@@ -64,6 +64,13 @@ class BehindUfw(unittest.TestCase):
         site.server.run("ufw", "route", "deny", "from", site.hosts[1].address)
         self.assertFalse(self.answers(BALANCER))
 
+        site.server.run("ufw", "allow", f"{BALANCER_NODE_PORT}/tcp")
+        probe = [{"kind": "tcp", "address": CARD, "port": BALANCER_NODE_PORT}]
+        eventually(lambda: site.outside["far"].attempt(probe)[0], 10, "the port at the second card")
+        site.server.run("ufw", "route", "deny", "in", "on", "eth1")
+        eventually(lambda: not site.outside["far"].attempt(probe)[0], 20, "the rule for that card")
+        self.assertEqual(site.listed_ports()[CARD, "tcp", BALANCER_NODE_PORT]["firewall"], "blocked")
+
         site.server.run("ufw", "allow", f"{NODE_PORT}/udp")
         site.server.run("ufw", "route", "delete", "deny", "from", site.hosts[1].address)
         site.outside["neighbour"].attempt([{"kind": "note", "address": site.server.address, "port": NODE_PORT, "text": "twice"}])
@@ -72,6 +79,8 @@ class BehindUfw(unittest.TestCase):
     def test_the_check_names_the_ports_that_an_upgrade_would_close(self):
         self.start()
         self.assertEqual(self.check_upgrade().returncode, 0)
+        self.site.add_service("routed", "web", [{"port": 81}], externalIPs=["192.0.2.80"])
+        eventually(lambda: self.site.listed_ports()["192.0.2.80", "tcp", 81]["firewall"] == "blocked", 20, "the external IP")
         self.site.cluster.stop()
         self.site.server.run("sh", "-ec", "iptables -t mangle -F; iptables -t mangle -X")  # as the previous release has it
         self.site.server.run("ufw", "allow", f"{BALANCER}/tcp")
@@ -79,8 +88,13 @@ class BehindUfw(unittest.TestCase):
         self.assertEqual(done.returncode, 3, done.stdout)
         self.assertRegex(done.stdout, rf"port {HOST_PORT}/tcp of pod default/web \(hostPort\), so it would close at ")
         self.assertNotIn(f"{BALANCER}/tcp", done.stdout)
+        self.assertRegex(done.stdout, r"forwarding does not allow port 81/tcp .* at 192.0.2.80")
+        self.site.server.run("ufw", "route", "allow", "81/tcp")
         self.site.server.run("sh", "-ec", "\n".join(line for line in done.stdout.splitlines() if line.strip().startswith("ufw ")))
         self.assertEqual(self.check_upgrade().returncode, 0)
+
+        self.site.server.run("ufw", "allow", "in", "on", "mk0")
+        self.assertIn("add the same rules for the links vethmk+", self.check_upgrade().stdout)
 
     @fixture.for_machines(OTHER_RELEASE, "MK_OTHER_RELEASE")
     def test_connections_survive_the_upgrade_from_a_bridge(self):

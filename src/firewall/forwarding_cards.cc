@@ -1,0 +1,61 @@
+#include "forwarding_cards.h"
+
+#include <algorithm>
+#include <map>
+
+#include "mk/base/strings.h"
+#include "mk/firewall/interfaces.h"
+#include "mk/firewall/iptables.h"
+
+namespace mk::firewall {
+namespace {
+
+using ChainGraph = std::multimap<std::string_view, std::string_view>;
+
+std::set<std::string_view> reachable_from(std::vector<std::string_view> open, const ChainGraph& graph) {
+  std::set<std::string_view> out;
+  while (!open.empty()) {
+    const std::string_view next = open.back();
+    open.pop_back();
+    if (!out.insert(next).second) continue;
+    for (auto [edge, end] = graph.equal_range(next); edge != end; ++edge) open.push_back(edge->second);
+  }
+  return out;
+}
+
+}  // namespace
+
+std::set<std::string> cards_of_denying_rules(std::string_view saved) {
+  std::vector<SavedRule> rules;
+  ChainGraph callees, callers;
+  for_each_rule(saved, [&](const SavedRule& rule) {
+    if (rule.table == "nat" || rule.chain.starts_with("MK-") || rule.target.starts_with("MK-")) return;
+    rules.push_back(rule);
+    callees.emplace(rule.chain, rule.target);
+    callers.emplace(rule.target, rule.chain);
+  });
+  const auto forwarding = reachable_from({"FORWARD"}, callees),
+             denying = reachable_from({"DROP", "REJECT"}, callers);
+  std::set<std::string> out;
+  for (const SavedRule& rule : rules) {
+    const auto words = split(rule.text, ' ');
+    const auto option = std::ranges::find(words, "-i");
+    if (!denying.contains(rule.target) || option == words.end() || option + 1 == words.end()) continue;
+    const bool is_negated = option != words.begin() && *(option - 1) == "!";
+    const std::string_view card = *(option + 1);
+    if ((is_negated || forwarding.contains(rule.chain)) && card != "lo" && !is_own_interface(card))
+      out.emplace(card);
+  }
+  return out;
+}
+
+bool denies_by_card(const std::vector<netlink::RulesetRule>& rules, const std::string& chain) {
+  ChainGraph callees;
+  for (const netlink::RulesetRule& rule : rules) callees.emplace(rule.chain, rule.jump);
+  const auto reached = reachable_from({chain}, callees);
+  return std::ranges::any_of(rules, [&reached](const netlink::RulesetRule& rule) {
+    return reached.contains(rule.chain) && rule.matches_card && !rule.accepts;
+  });
+}
+
+}  // namespace mk::firewall
