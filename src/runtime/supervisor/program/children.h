@@ -65,32 +65,37 @@ void record_exit(Container& container, int status) {
   tell_watchers(container);
 }
 
-void end_exec(Exec** link, int status) {
-  Exec* exec = *link;
-  *link = exec->next;
+void report_exec_exit(int connection, int status) {
   Message message;
   message.add("0").add("exec-exit").add(WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status));
   message.add(WIFSIGNALED(status) ? WTERMSIG(status) : 0);
-  send_message(exec->connection, message);
-  delete exec;
+  send_message(connection, message);
 }
 
-// Records the exit of a container or command. Returns false if none has this pid yet.
-bool child_ended(pid_t pid, int status) {
+void end_exec(Exec** link, int status) {
+  const Exec exec = **link;
+  delete *link;
+  *link = exec.next;
+  report_exec_exit(exec.connection, status);
+}
+
+void child_ended(pid_t pid, int status) {
   for (Container* container = containers; container; container = container->next)
-    if (container->pid == pid) return record_exit(*container, status), true;
+    if (container->pid == pid) return record_exit(*container, status);
   for (Exec** link = &execs; *link; link = &(*link)->next)
-    if ((*link)->pid == pid) return end_exec(link, status), true;
-  return false;
+    if ((*link)->pid == pid) return end_exec(link, status);
+  for (Operation* operation = operations; operation; operation = operation->next)
+    operation->orphans = new Orphan{pid, status, operation->orphans};
 }
 
-void adopt_orphan(pid_t pid) {
-  for (auto& orphan : orphans) {
-    if (orphan.pid != pid || pid == 0) continue;
-    orphan.pid = 0;
-    child_ended(pid, orphan.status);
-    return;
-  }
+// The end of the process that a call has started, or nullptr if that process has yet to be reaped. The kernel
+// is asked first, because an orphan's pid is free for reuse.
+const Orphan* early_end(const Operation& operation, pid_t pid) {
+  siginfo_t info;
+  if (waitid(P_PID, id_t(pid), &info, WEXITED | WNOHANG | WNOWAIT) == 0) return nullptr;
+  const Orphan* orphan = operation.orphans;
+  while (orphan != nullptr && orphan->pid != pid) orphan = orphan->next;
+  return orphan;
 }
 
 void take_console(Container& container) {
@@ -143,18 +148,21 @@ void created(const Operation& operation, bool good, Message& message) {
   container->pid = read_pid(path);
   message.add(container->pid);
   if (operation.kind == Operation::kRun) container->started = true, container->started_at = now_ns();
-  adopt_orphan(container->pid);
+  if (const Orphan* end = early_end(operation, container->pid)) record_exit(*container, end->status);
 }
 
-void exec_started(const Operation& operation, bool good, Message& message) {
+// Returns the command's end if it has ended already.
+const Orphan* exec_started(const Operation& operation, bool good, Message& message) {
   char path[128];
   snprintf(path, sizeof path, "%s.pid", operation.exec_name);
   const pid_t pid = good ? read_pid(path) : 0;
   unlink(path);
   if (good) message.add(pid);
-  if (pid <= 0) return;
+  if (pid <= 0) return nullptr;
+  if (const Orphan* end = early_end(operation, pid)) return end;
   execs = new Exec{pid, operation.connection, execs};
   if (operation.connection < 0) kill(-pid, SIGKILL), kill(pid, SIGKILL);
+  return nullptr;
 }
 
 void finish_operation(Operation** link, int status) {
@@ -171,10 +179,14 @@ void finish_operation(Operation** link, int status) {
     operation.container->started = true;
     tell_watchers(*operation.container);
   }
-  if (operation.kind == Operation::kExec) exec_started(operation, good, message);
+  const Orphan* end = operation.kind == Operation::kExec ? exec_started(operation, good, message) : nullptr;
   send_message(operation.connection, message);
   // After the answer, so that an agent hears of the start before the end.
-  if (operation.kind == Operation::kExec && execs != nullptr) adopt_orphan(execs->pid);
+  if (end != nullptr) report_exec_exit(operation.connection, end->status);
+  while (const Orphan* orphan = operation.orphans) {
+    operation.orphans = orphan->next;
+    delete orphan;
+  }
 }
 
 void reap() {
@@ -188,8 +200,8 @@ void reap() {
     while (*link && (*link)->runc != pid) link = &(*link)->next;
     if (*link)
       finish_operation(link, status);
-    else if (!child_ended(pid, status))
-      orphans[orphan_next++ % 64] = {pid, status};
+    else
+      child_ended(pid, status);
   }
 }
 

@@ -20,6 +20,13 @@ struct Connection {
   bool watching = false;
 };
 
+// The end of an unknown child. A container or a command may end before runc has reported its pid.
+struct Orphan {
+  pid_t pid;
+  int status;
+  Orphan* next;
+};
+
 // A runc that runs, and what follows when it ends.
 struct Operation {
   enum Kind { kCreate, kRun, kStart, kExec } kind;
@@ -29,6 +36,7 @@ struct Operation {
   Container* container;
   char exec_name[64];
   int64_t deadline;
+  Orphan* orphans;  // that were reaped during this call, the latest first
   Operation* next;
 };
 
@@ -39,19 +47,11 @@ struct Exec {
   Exec* next;
 };
 
-// Ends of children nobody asked about yet: a container's init may be gone before runc has reported its pid.
-struct Orphan {
-  pid_t pid;
-  int status;
-};
-
 Options options;
 Connection connections[kConnectionsMax];
 Container* containers;
 Operation* operations;
 Exec* execs;
-Orphan orphans[64];
-unsigned orphan_next;
 pid_t pid_namespace;
 int listener = -1, signals = -1;
 sigset_t old_mask;
