@@ -8,22 +8,11 @@
 #include "mk/host/fs.h"
 #include "mk/host/kernel_modules.h"
 #include "supervisor/image.h"
-#include "supervisor/protocol.h"
 
 namespace mk::runtime {
 namespace {
 
 constexpr Log kLog("kubelet");
-constexpr int kExitUnknown = 137;  // killed, as far as anybody can tell
-
-// A supervisor of any version is adopted, because rejecting it would kill a running pod.
-void report_protocol_version(const std::string& sandbox, const PodLink::Answer& listed) {
-  const std::int64_t version =
-      listed.results.empty() ? supervisor::kFirstProtocolVersion : parse_int(listed.results[0]).value_or(0);
-  if (version == supervisor::kProtocolVersion) return;
-  kLog.info("adopted a pod supervisor of another mk release", "sandbox", sandbox, "protocol", version,
-            "current", supervisor::kProtocolVersion);
-}
 
 }  // namespace
 
@@ -90,87 +79,17 @@ rt::Task<> RuncRuntime::adopt(std::string folder) {
     count_files(*sandbox, **container);
     sandbox->containers[(*container)->status.id] = *container;
   }
-  if (connect(sandbox).ok()) {
-    std::vector<std::string> request = {"list"};  // the events it brings fill in the states
-    auto listed = co_await sandbox->link->request(std::move(request));
-    if (listed.ok()) report_protocol_version(sandbox->status.id, *listed);
-    // A crash while it was made or stopped left it without the supervisor's pid, or without its network.
-    const bool needs_network = !sandbox->config.host_network && network_ != nullptr;
-    const bool whole =
-        sandbox->supervisor != 0 && (sandbox->networked ? is_connected(*sandbox) : !needs_network);
-    sandbox->status.ready = listed.ok() && whole;
-    std::vector<Container> unknown;
-    for (const auto& [id, container] : sandbox->containers)
-      if (container->status.state == ContainerState::kUnknown) unknown.push_back(container);
-    for (const auto& container : unknown)
-      co_await drop_container(sandbox, container);  // never got as far as runc
-    if (listed.ok()) co_return;
-  }
-  co_await supervisor_lost(sandbox);
-}
-
-Result<void> RuncRuntime::connect(const Sandbox& sandbox) {
-  MK_ASSIGN(sandbox->link, PodLink::connect(loop_.executor(), sandbox->folder));
-  const std::weak_ptr<SandboxRecord> weak = sandbox;
-  sandbox->link->on_event = [this, weak](const std::vector<std::string>& fields) {
-    if (const auto alive = weak.lock()) on_event(alive, fields);
-  };
-  sandbox->link->on_closed = [this, weak] {
-    if (const auto alive = weak.lock()) group_.spawn("supervisor lost", supervisor_lost(alive));
-  };
-  sandbox->link->listen(group_);
-  // Its answer is not waited for: it precedes all other answers.
-  group_.spawn("watch", [](Sandbox watched) -> rt::Task<> {
-    std::vector<std::string> request = {"watch"};
-    (void)co_await watched->link->request(std::move(request));
-  }(sandbox));
-  return ok();
-}
-
-// "container <id> <state> <pid> <exit code> <signal> <oom> <started> <finished>"
-void RuncRuntime::on_event(const Sandbox& sandbox, const std::vector<std::string>& fields) {
-  if (fields.size() < 9 || fields[0] != "container") return;
-  const auto found = sandbox->containers.find(fields[1]);
-  if (found == sandbox->containers.end()) return;
-  const auto container = found->second;
-  const auto number = [&](std::size_t i) { return parse_int(fields[i]).value_or(0); };
-  auto& status = container->status;
-  status.state = fields[2] == "exited"    ? ContainerState::kExited
-                 : fields[2] == "running" ? ContainerState::kRunning
-                                          : ContainerState::kCreated;
-  container->pid = static_cast<int>(number(3));
-  status.exit_code = static_cast<int>(number(4));
-  status.signal = static_cast<int>(number(5));
-  status.oom_killed = number(6) != 0;
-  if (number(7) > 0) status.started_at = rt::WallTime(rt::Duration(number(7)));
-  if (number(8) > 0) status.finished_at = rt::WallTime(rt::Duration(number(8)));
-  container->changed.notify_all();
-  notify(*sandbox);
-}
-
-// Without its supervisor nobody keeps a pod's logs and exit codes: what is left of it ends.
-rt::Task<> RuncRuntime::supervisor_lost(Sandbox sandbox) {
-  sandbox->link.reset();
-  if (sandbox->status.ready)
-    kLog.error("a pod's supervisor died, killing the pod's containers", "sandbox", sandbox->status.id);
-  sandbox->status.ready = false;
-  std::vector<std::string> groups;
-  for (const auto& [id, container] : sandbox->containers) groups.push_back(container->cgroup);
-  auto work = [cgroups = settings_.cgroups, groups] {
-    for (const auto& group : groups) cgroups.kill_all(group);
-  };
-  co_await pool_.run(std::move(work));
-  for (const auto& [id, container] : sandbox->containers) {
-    auto& status = container->status;
-    if (status.state == ContainerState::kExited || read_exit_record(container_folder(*sandbox, id), status))
-      continue;
-    status.state = ContainerState::kExited;
-    status.exit_code = kExitUnknown;
-    status.signal = 9;
-    status.finished_at = clock_.now();
-    container->changed.notify_all();
-  }
-  notify(*sandbox);
+  co_await connect(sandbox);
+  if (!sandbox->link) co_return;
+  // A crash while it was made or stopped left it without the supervisor's pid, or without its network.
+  const bool needs_network = !sandbox->config.host_network && network_ != nullptr;
+  sandbox->status.ready =
+      sandbox->supervisor != 0 && (sandbox->networked ? is_connected(*sandbox) : !needs_network);
+  std::vector<Container> unknown;
+  for (const auto& [id, container] : sandbox->containers)
+    if (container->status.state == ContainerState::kUnknown) unknown.push_back(container);
+  for (const auto& container : unknown)
+    co_await drop_container(sandbox, container);  // never got as far as runc
 }
 
 // Root file systems of containers that no record claims: a crash came between.

@@ -46,6 +46,7 @@ struct SandboxRecord {
   int supervisor = 0, pid_namespace = 0;
   bool networked = false;         // has an address of the pod network
   std::unique_ptr<PodLink> link;  // nullptr: its supervisor is gone or was stopped
+  rt::Event link_changed;
   std::map<std::string, std::shared_ptr<ContainerRecord>> containers;
   std::shared_ptr<DiskGrant> room;  // for its own files in the run directory
 };

@@ -16,6 +16,7 @@
 #include "mk/host/disk_use.h"
 #include "mk/rt/process.h"
 #include "mk/runtime/mount_points.h"
+#include "supervisor/protocol.h"
 
 namespace mk::runtime {
 namespace {
@@ -292,15 +293,14 @@ rt::Task<Result<std::string>> RuncRuntime::create_container(std::string sandbox_
                                      config.log_path, flags, settings_.cgroups.oom_file(container->cgroup)};
   auto result = co_await build_bundle(sandbox, container, std::move(config));
   if (result.ok()) result = save(*sandbox, *container);
-  if (result.ok() && !sandbox->link)
-    result = Error(Reason::kServiceUnavailable, "the pod's supervisor is gone");
   if (result.ok()) {
-    auto answer = co_await sandbox->link->request(std::move(create));
-    if (!answer.ok()) {
+    auto answer = co_await ask(sandbox, std::move(create));
+    // A repeated request finds the container of the first one.
+    if (!answer.ok() && answer.error().message() != supervisor::kExists) {
       const bool asked = !answer.error().is(Reason::kServiceUnavailable);
       const std::string said = asked ? last_message(folder + "/runc.log") : "";
       result = said.empty() ? answer.error() : start_error(said);
-    } else if (!answer->results.empty() && status.state != ContainerState::kExited) {
+    } else if (answer.ok() && !answer->results.empty() && status.state != ContainerState::kExited) {
       container->pid = static_cast<int>(parse_int(answer->results[0]).value_or(0));
     }
   }
@@ -318,9 +318,8 @@ rt::Task<Result<std::string>> RuncRuntime::create_container(std::string sandbox_
 rt::Task<Result<void>> RuncRuntime::start_container(std::string id) {
   const auto [sandbox, container] = find(id);
   if (!container) co_return no_container(id);
-  if (!sandbox->link) co_return Error(Reason::kServiceUnavailable, "the pod's supervisor is gone");
   std::vector<std::string> request = {"start", id};
-  auto answer = co_await sandbox->link->request(std::move(request));
+  auto answer = co_await ask(sandbox, std::move(request));
   if (!answer.ok())
     co_return runc_error(answer.error(), container_folder(*sandbox, id) + "/runc.log")
         .wrap("start container " + container->status.name);
@@ -333,7 +332,7 @@ rt::Task<Result<void>> RuncRuntime::reopen_log(std::string id) {
   if (!container->running() || !sandbox->link)
     co_return Error(Reason::kConflict, "container " + id + " is not running");
   std::vector<std::string> request = {"reopen", id};
-  auto answer = co_await sandbox->link->request(std::move(request));
+  auto answer = co_await ask(sandbox, std::move(request));
   if (!answer.ok()) co_return std::move(answer).error();
   co_return ok();
 }
@@ -347,22 +346,22 @@ rt::Task<bool> RuncRuntime::wait_exit(Container container, rt::Duration limit) {
   co_return true;
 }
 
+rt::Task<> RuncRuntime::send_signal(Sandbox sandbox, Container container, int number) {
+  std::vector<std::string> request = {"kill", container->status.id, std::to_string(number)};
+  const auto answer = co_await ask(sandbox, std::move(request));
+  // The supervisor does not know a container whose creation has failed since an earlier mk asked for it.
+  if (!answer.ok() && answer.error().is(Reason::kInternalError)) record_lost(*sandbox, *container);
+}
+
 rt::Task<Result<void>> RuncRuntime::stop_container(std::string id, rt::Duration grace) {
   const auto [sandbox, container] = find(id);
   if (!container || !container->running()) co_return ok();
-  const auto signal_it = [&](int number) -> std::vector<std::string> {
-    return {"kill", id, std::to_string(number)};
-  };
   bool gone = false;
   if (grace > rt::Duration::zero() && sandbox->link) {
-    auto request = signal_it(container->stop_signal);
-    (void)co_await sandbox->link->request(std::move(request));
+    co_await send_signal(sandbox, container, container->stop_signal);
     gone = co_await wait_exit(container, grace);
   }
-  if (!gone && sandbox->link) {
-    auto request = signal_it(SIGKILL);
-    (void)co_await sandbox->link->request(std::move(request));
-  }
+  if (!gone) co_await send_signal(sandbox, container, SIGKILL);
   // What of it lives in a shared pid namespace does not go with its main process.
   auto work = [cgroups = settings_.cgroups, group = container->cgroup] { cgroups.kill_all(group); };
   if (!gone || sandbox->config.share_processes || sandbox->config.host_pid)
@@ -374,9 +373,8 @@ rt::Task<Result<void>> RuncRuntime::stop_container(std::string id, rt::Duration 
 
 // Removes what there is of a container that does not run (any more).
 rt::Task<> RuncRuntime::forget(Sandbox sandbox, std::string id) {
-  if (!sandbox->link) co_return;
   std::vector<std::string> request = {"forget", std::move(id)};
-  (void)co_await sandbox->link->request(std::move(request));
+  (void)co_await ask(sandbox, std::move(request));
 }
 
 rt::Task<> RuncRuntime::drop_container(Sandbox sandbox, Container container) {

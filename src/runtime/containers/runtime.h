@@ -90,10 +90,18 @@ class RuncRuntime final : public ContainerRuntime {
   // adopt.cc
   rt::Task<> adopt(std::string folder);
   bool is_connected(const SandboxRecord& sandbox) const;
-  Result<void> connect(const Sandbox& sandbox);
+  void sweep_rootfs();
+
+  // supervision.cc
+  // Ends when the supervisor has told the states of all containers, or has turned out to be dead.
+  rt::Task<> connect(Sandbox sandbox);
+  rt::Task<> reconnect(Sandbox sandbox);
+  rt::Task<> forget_exited(Sandbox sandbox);
+  // Repeats the request on the next connection if one closes. kServiceUnavailable: the supervisor is gone.
+  static rt::Task<Result<PodLink::Answer>> ask(Sandbox sandbox, std::vector<std::string> request);
   void on_event(const Sandbox& sandbox, const std::vector<std::string>& fields);
   rt::Task<> supervisor_lost(Sandbox sandbox);
-  void sweep_rootfs();
+  void record_lost(const SandboxRecord& sandbox, ContainerRecord& container) const;
 
   // sandbox.cc
   rt::Task<Result<void>> make_sandbox(Sandbox sandbox);
@@ -121,6 +129,7 @@ class RuncRuntime final : public ContainerRuntime {
   rt::Task<Result<void>> build_bundle(Sandbox sandbox, Container container, ContainerConfig config);
   static rt::Task<> forget(Sandbox sandbox, std::string id);
   rt::Task<> drop_container(Sandbox sandbox, Container container);
+  rt::Task<> send_signal(Sandbox sandbox, Container container, int number);
   // False when it has not exited within the time.
   rt::Task<bool> wait_exit(Container container, rt::Duration limit);
 

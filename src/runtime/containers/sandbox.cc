@@ -120,7 +120,8 @@ rt::Task<Result<void>> RuncRuntime::make_sandbox(Sandbox sandbox) {
   auto made = co_await pool_.run(std::move(work));
   if (!made.ok()) co_return made;
   MK_CO_TRY(read_pids(*sandbox));
-  MK_CO_TRY(connect(sandbox));
+  co_await connect(sandbox);
+  if (!sandbox->link) co_return Error(Reason::kServiceUnavailable, "the pod's supervisor has died");
   if (!sandbox->config.host_network && network_ != nullptr) {
     sandbox->networked = true;
     MK_CO_TRY(save(*sandbox));
@@ -194,11 +195,10 @@ rt::Task<Result<void>> RuncRuntime::stop_sandbox(std::string sandbox_id) {
     MK_CO_TRY(save(*sandbox));
     if (!sandbox->config.ports.empty()) MK_CO_TRY(co_await network_->set_host_ports(host_ports()));
   }
-  if (sandbox->link) {
-    const auto link = std::move(sandbox->link);  // its end is no surprise now
-    std::vector<std::string> request = {"quit"};
-    (void)co_await link->request(std::move(request));
-  }
+  std::vector<std::string> request = {"quit"};
+  (void)co_await ask(sandbox, std::move(request));
+  sandbox->link.reset();
+  sandbox->link_changed.notify_all();
   auto work = [folder = sandbox->folder] { unmount(folder + "/shm"); };
   co_await pool_.run(std::move(work));
   co_return ok();

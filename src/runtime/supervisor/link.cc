@@ -81,14 +81,18 @@ void PodLink::State::dispatch(std::vector<std::string> fields, UniqueFd fd) {
 Result<std::unique_ptr<PodLink>> PodLink::connect(rt::Executor executor, const std::string& pod_folder) {
   // Through the folder's descriptor: its path may be longer than a socket's address.
   const UniqueFd folder(sys::open(pod_folder, O_PATH | O_DIRECTORY | O_CLOEXEC));
-  if (!folder) return sys_error("open", pod_folder);
+  if (!folder)
+    return errno == ENOENT ? gone() : Error(Reason::kInternalError, sys_error("open", pod_folder).message());
   UniqueFd socket(::socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0));
   sockaddr_un address{};
   address.sun_family = AF_UNIX;
   std::snprintf(address.sun_path, sizeof address.sun_path, "/proc/self/fd/%d/%s", folder.get(),
                 supervisor::kSocketName);
   if (!socket || ::connect(socket.get(), reinterpret_cast<sockaddr*>(&address), sizeof address) != 0)
-    return gone();
+    return errno == ECONNREFUSED || errno == ENOENT
+               ? gone()
+               : Error(Reason::kInternalError,
+                       sys_error("connect to the supervisor in", pod_folder).message());
   auto state = std::make_shared<State>(std::move(executor), socket.release());
   std::unique_ptr<PodLink> out(new PodLink(state));
   state->owner = out.get();
@@ -115,8 +119,11 @@ rt::Task<> PodLink::read_loop(std::shared_ptr<State> state) {
     const auto readable = co_await state->socket.wait_readable();
     if (!readable.ok() || state->closed) break;
     auto packet = receive(state->socket.native());
+    while (packet && !packet->first.empty()) {
+      state->dispatch(std::move(packet->first), std::move(packet->second));
+      packet = state->closed ? std::nullopt : receive(state->socket.native());
+    }
     if (!packet) break;
-    state->dispatch(std::move(packet->first), std::move(packet->second));
   }
   const bool by_other_side = !state->closed;
   state->closed = true;
@@ -140,10 +147,7 @@ rt::Task<Result<PodLink::Answer>> PodLink::request(std::vector<std::string> fiel
   if (packet.size() > supervisor::kMessageMax)
     co_return Error(Reason::kInvalid, "a name or path is too long");
   state->waiting[number];
-  if (!rt::send_packet(state->socket.native(), packet, fds)) {
-    state->waiting.erase(number);
-    co_return gone();
-  }
+  if (!rt::send_packet(state->socket.native(), packet, fds)) ::shutdown(state->socket.native(), SHUT_RDWR);
   while (!state->waiting[number] && !state->closed) co_await state->answered.wait();
   auto answer = std::move(state->waiting[number]);
   state->waiting.erase(number);

@@ -23,7 +23,8 @@ class PodLink {
     UniqueFd fd;
   };
 
-  // Blocking for a moment. An error when nobody listens: the supervisor is gone.
+  // Blocking for a moment. Only kServiceUnavailable means that nobody listens, so that the supervisor is
+  // gone.
   static Result<std::unique_ptr<PodLink>> connect(rt::Executor executor, const std::string& pod_folder);
   ~PodLink();  // who still waits gets an error
 
@@ -32,7 +33,8 @@ class PodLink {
   std::function<void()> on_closed;  // by the other side
   void listen(rt::Group& group);    // starts reading
 
-  // kInternalError with the supervisor's text when it says no, kServiceUnavailable when it is gone.
+  // kInternalError with the supervisor's text when it says no, kServiceUnavailable when the connection has
+  // closed.
   rt::Task<Result<Answer>> request(std::vector<std::string> fields, std::vector<int> fds = {});
   bool closed() const;
 

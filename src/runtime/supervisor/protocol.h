@@ -35,6 +35,7 @@ constexpr unsigned kMessageMax = 8192;
 constexpr int kFieldsMax = 16;
 constexpr int kDescriptorsMax = 3;
 constexpr const char* kSocketName = "s";
+constexpr const char* kExists = "exists";      // the refusal of "create" for a known id
 constexpr int kRuntimeDescriptor = 8;          // the supervisor keeps the pod's OCI runtime open there
 constexpr const char* kTrialOutput = "trial";  // the line that the trial container prints
 constexpr int kUsersDescriptor = 9;  // the supervisor has the pod's user namespace open there, if it has one

@@ -44,7 +44,7 @@ bool open_console(Container& container, char* path, size_t size) {
 
 void handle_create(const Request& request) {
   const char* flags = request.field[5];
-  if (find(request.field[2]) != nullptr) return answer(request, false, "exists");
+  if (find(request.field[2]) != nullptr) return answer(request, false, kExists);
   auto* container = new Container;  // "()" would touch the pages of its buffers
   snprintf(container->id, sizeof container->id, "%s", request.field[2]);
   snprintf(container->oom_file, sizeof container->oom_file, "%s", request.field[6]);
@@ -227,6 +227,7 @@ void handle(Request& request) {
 void forget_connection(int index) {
   close_fd(connections[index].fd);
   connections[index].watching = false;
+  while (connections[index].unsent_count > 0) drop_first_unsent(connections[index]);
   for (Operation* operation = operations; operation; operation = operation->next)
     if (operation->connection == index) operation->connection = -1;
   // Whoever started a program and leaves, ends it. The pid is ours until it is reaped.
@@ -293,7 +294,8 @@ void collect(Poller& poller) {
   poller.count = 0;
   poller.add(signals, POLLIN);
   poller.add(listener, POLLIN);
-  for (const auto& connection : connections) poller.add(connection.fd, POLLIN);
+  for (const auto& connection : connections)
+    poller.add(connection.fd, connection.unsent_count > 0 ? POLLIN | POLLOUT : POLLIN);
   for (Container* container = containers; container; container = container->next) {
     poller.add(container->console, POLLIN);
     for (Watcher* watcher = container->watchers; watcher; watcher = watcher->next)
@@ -337,8 +339,10 @@ void serve_streams(const Poller& poller) {
     if (poller.ready(signals) != 0) reap();
     for (Operation* operation = operations; operation; operation = operation->next)
       if (mono_ms() > operation->deadline) kill(-operation->runc, SIGKILL);
-    for (int i = 0; i < kConnectionsMax; ++i)
-      if (poller.ready(connections[i].fd) != 0) receive(i);
+    for (int i = 0; i < kConnectionsMax; ++i) {
+      if ((poller.ready(connections[i].fd) & POLLOUT) != 0) send_unsent(i);
+      if ((poller.ready(connections[i].fd) & ~POLLOUT) != 0) receive(i);
+    }
     if (poller.ready(listener) != 0) accept_agent();
   }
 }

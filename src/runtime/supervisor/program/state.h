@@ -14,10 +14,15 @@ constexpr int kConnectionsMax = 200;
 constexpr int kPollMax = 1000;
 constexpr int64_t kRuncMs = 120000;    // then runc is killed
 constexpr int64_t kStalledMs = 10000;  // then a watcher is let go
+constexpr int kUnsentMax = 4096;       // messages; an agent that is so far behind has to connect again
+
+struct Unsent;
 
 struct Connection {
   int fd = -1;
   bool watching = false;
+  int unsent_count = 0;  // of the messages for which the socket had no room
+  Unsent *first_unsent = nullptr, *last_unsent = nullptr;
 };
 
 // The end of an unknown child. A container or a command may end before runc has reported its pid.
@@ -97,10 +102,16 @@ struct Request {
   int fd_count;
 };
 
+struct Unsent {
+  Message message;
+  int fd;  // a copy of the descriptor that goes with it, or -1
+  Unsent* next;
+};
+
 void forget_connection(int index);
 
-void send_message(int connection, const Message& message, int fd = -1) {
-  if (connection < 0 || connections[connection].fd < 0) return;
+// Returns 0, or the error number.
+int send_now(int socket, const Message& message, int fd) {
   iovec part{const_cast<char*>(message.data), message.size};
   msghdr header{};
   header.msg_iov = &part;
@@ -115,9 +126,36 @@ void send_message(int connection, const Message& message, int fd = -1) {
     item->cmsg_len = CMSG_LEN(sizeof(int));
     memcpy(CMSG_DATA(item), &fd, sizeof fd);
   }
-  // An agent that takes no messages for so long is lost; it finds everything when it connects again.
-  if (sendmsg(connections[connection].fd, &header, MSG_NOSIGNAL | MSG_DONTWAIT) < 0)
-    forget_connection(connection);
+  return sendmsg(socket, &header, MSG_NOSIGNAL | MSG_DONTWAIT) < 0 ? errno : 0;
+}
+
+void drop_first_unsent(Connection& connection) {
+  Unsent* first = connection.first_unsent;
+  connection.first_unsent = first->next;
+  --connection.unsent_count;
+  close_fd(first->fd);
+  delete first;
+}
+
+void send_unsent(int index) {
+  Connection& connection = connections[index];
+  while (const Unsent* first = connection.first_unsent) {
+    const int error = send_now(connection.fd, first->message, first->fd);
+    if (error == EAGAIN) return;
+    if (error != 0) return forget_connection(index);
+    drop_first_unsent(connection);
+  }
+}
+
+void send_message(int index, const Message& message, int fd = -1) {
+  if (index < 0 || connections[index].fd < 0) return;
+  Connection& connection = connections[index];
+  const int error = connection.unsent_count > 0 ? EAGAIN : send_now(connection.fd, message, fd);
+  if (error == 0) return;
+  if (error != EAGAIN || connection.unsent_count == kUnsentMax) return forget_connection(index);
+  auto* unsent = new Unsent{message, fd < 0 ? -1 : fcntl(fd, F_DUPFD_CLOEXEC, 3), nullptr};
+  (connection.unsent_count++ == 0 ? connection.first_unsent : connection.last_unsent->next) = unsent;
+  connection.last_unsent = unsent;
 }
 
 void answer(const Request& request, bool good, const char* text = nullptr) {
