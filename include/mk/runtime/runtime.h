@@ -127,6 +127,7 @@ struct ContainerConfig {
   bool own_processes = false;  // sees no others, though the pod shares them
   // The container may run before start_container(), which saves a call of the OCI runtime.
   bool may_start_early = false;
+  bool has_post_start = false;  // see ContainerStatus::awaits_post_start
 };
 
 enum class ContainerState { kCreated, kRunning, kExited, kUnknown };
@@ -146,6 +147,7 @@ struct ContainerStatus {
   std::int64_t uid = 0, gid = 0;            // of its first process
   std::vector<std::int64_t> groups;         // empty: the runtime does not say
   std::vector<std::string> denied_devices;  // the numbers that deny_device() has taken from it
+  bool awaits_post_start = false;           // until finish_post_start(), also across restarts of mk
   std::map<std::string, std::string> labels, annotations;
 };
 
@@ -266,6 +268,8 @@ class ContainerRuntime {
   // May fail with a start_error().
   virtual rt::Task<Result<std::string>> create_container(std::string sandbox_id, ContainerConfig config) = 0;
   virtual rt::Task<Result<void>> start_container(std::string id) = 0;
+  // Records that the container's postStart hook has ended.
+  virtual void finish_post_start(const std::string& id) = 0;
   // Stop signal, then SIGKILL after the grace; returns when it has exited.
   virtual rt::Task<Result<void>> stop_container(std::string id, rt::Duration grace) = 0;
   virtual rt::Task<Result<void>> remove_container(std::string id) = 0;
@@ -308,6 +312,7 @@ struct ImageInfo {
   std::string working_dir, user, stop_signal;
   std::string platform;    // "linux/arm/v7"; empty if it is unknown
   bool is_pushed = false;  // The servers have given it to this node, so no registry may have it.
+  std::optional<rt::WallTime> stored_at = {};  // when the node last wrote its record
 };
 
 struct RegistryAuth {

@@ -192,6 +192,13 @@ rt::Task<> PodWorker::retry_after_push(std::string name, std::string image, rt::
 }
 
 rt::Task<PodWorker::Effect> PodWorker::start(StartAction action) {
+  if (const std::string& id = action.existing_id; !id.empty() && snapshot_) {
+    const auto status = std::ranges::find(snapshot_->containers, id, &ContainerStatus::id);
+    if (status == snapshot_->containers.end()) co_return Effect::kChanged;
+    if (run_of(*status).start_sent && !status->awaits_post_start)
+      co_return Effect::kNone;  // the runtime will tell when it runs
+    co_return co_await finish_start(action.name, action.attempt, id);
+  }
   const auto now = context_.clock.now();
   if (TrackedContainer& container = containers_[action.name]; must_wait_until(container.retry)) {
     if (auto& why = container.waiting; why && why->reason == "ErrImagePull") {
@@ -204,8 +211,7 @@ rt::Task<PodWorker::Effect> PodWorker::start(StartAction action) {
     }
     co_return Effect::kNone;
   }
-  if (action.existing_id.empty() && co_await await_devices(action.name) != Outcome::kDone)
-    co_return Effect::kNone;
+  if (co_await await_devices(action.name) != Outcome::kDone) co_return Effect::kNone;
   std::optional<ImageAnswer> answer;
   auto get_image = [](ImagePuller& puller, api::Object pod, std::string name,
                       std::optional<ImageAnswer>& out) -> rt::Task<> {
@@ -228,59 +234,61 @@ rt::Task<PodWorker::Effect> PodWorker::start(StartAction action) {
 
 rt::Task<PodWorker::Effect> PodWorker::create_and_start(StartAction action, ImageInfo image) {
   const std::string name = action.name;
-  auto& runtime = *context_.runtime.containers;
   if (!snapshot_) co_return Effect::kNone;
   images_[image.id] = {image.names.empty() ? std::string() : image.names.front(),
                        image.digests.empty() ? image.id : image.digests.front()};
   if (const auto* old = latest(*snapshot_, name); old != nullptr && ended(*old))
     restarts_.next(name, context_.clock.now());
-  std::string id = action.existing_id;
-  TrackedContainer& container = containers_[name];
-  if (!id.empty() && container.runs[id].start_sent)
-    co_return Effect::kNone;  // the runtime will tell when it runs
-  if (id.empty()) {
-    auto config = co_await make_container_config(context_, volumes_, granted_pod(), name, action.attempt,
-                                                 std::move(image), pod_ips());
-    if (!config.ok()) {
-      wait_because(name, "CreateContainerConfigError", config.error().message(),
-                   context_.clock.now() + kContainerRetry);
-      measures_.container(spec(), name, "CreateContainerConfigError");
-      context_.events.pod(spec(), "Warning", "Failed", "Error: " + config.error().message(), name);
-      co_return Effect::kNone;
-    }
-    const corev1::EphemeralContainer debugger(find_container_spec(spec(), name).as_value());
-    config->pid_target = co_await pid_target(std::string(debugger.target_container_name()));
-    auto created = co_await create_with_devices(std::move(*config));
-    if (!created.ok() && is_start_error(created.error())) {
-      record_failed_start(name, action.attempt, created.error().message());
-      co_return Effect::kChanged;
-    }
-    if (!created.ok()) {
-      wait_because(name, "CreateContainerError", created.error().message(),
-                   context_.clock.now() + kContainerRetry);
-      measures_.container(spec(), name, "CreateContainerError");
-      context_.events.pod(spec(), "Warning", "Failed", "Error: " + created.error().message(), name);
-      co_return Effect::kNone;
-    }
-    id = *created;
-    if (const auto granted = granted_.find(name); granted != granted_.end())
-      container.runs[id].resources = granted->second;
-    context_.events.pod(spec(), "Normal", "Created", "Container created", name);
+  auto config = co_await make_container_config(context_, volumes_, granted_pod(), name, action.attempt,
+                                               std::move(image), pod_ips());
+  if (!config.ok()) {
+    wait_because(name, "CreateContainerConfigError", config.error().message(),
+                 context_.clock.now() + kContainerRetry);
+    measures_.container(spec(), name, "CreateContainerConfigError");
+    context_.events.pod(spec(), "Warning", "Failed", "Error: " + config.error().message(), name);
+    co_return Effect::kNone;
   }
-  Result<void> started = ok();
-  if (context_.devices != nullptr)
-    started = co_await context_.devices->before_start(volumes_.paths().uid, name);
-  if (started.ok()) started = co_await runtime.start_container(id);
-  if (!started.ok()) {
-    (void)co_await runtime.remove_container(id);
-    record_failed_start(name, action.attempt, started.error().message());
+  const corev1::EphemeralContainer debugger(find_container_spec(spec(), name).as_value());
+  config->pid_target = co_await pid_target(std::string(debugger.target_container_name()));
+  config->has_post_start = static_cast<bool>(find_container_spec(spec(), name).lifecycle().post_start());
+  auto created = co_await create_with_devices(std::move(*config));
+  if (!created.ok() && is_start_error(created.error())) {
+    record_failed_start(name, action.attempt, created.error().message());
     co_return Effect::kChanged;
   }
-  container.runs[id].start_sent = true;
-  measures_.container(spec(), name);
+  if (!created.ok()) {
+    wait_because(name, "CreateContainerError", created.error().message(),
+                 context_.clock.now() + kContainerRetry);
+    measures_.container(spec(), name, "CreateContainerError");
+    context_.events.pod(spec(), "Warning", "Failed", "Error: " + created.error().message(), name);
+    co_return Effect::kNone;
+  }
+  if (const auto granted = granted_.find(name); granted != granted_.end())
+    containers_[name].runs[*created].resources = granted->second;
+  context_.events.pod(spec(), "Normal", "Created", "Container created", name);
+  co_return co_await finish_start(name, action.attempt, *created);
+}
+
+// Does what remains to be done for a container that this kubelet or an earlier one has created.
+rt::Task<PodWorker::Effect> PodWorker::finish_start(std::string name, std::uint32_t attempt, std::string id) {
+  auto& runtime = *context_.runtime.containers;
+  TrackedContainer& container = containers_[name];
+  if (!container.runs[id].start_sent) {
+    Result<void> started = ok();
+    if (context_.devices != nullptr)
+      started = co_await context_.devices->before_start(volumes_.paths().uid, name);
+    if (started.ok()) started = co_await runtime.start_container(id);
+    if (!started.ok()) {
+      (void)co_await runtime.remove_container(id);
+      record_failed_start(name, attempt, started.error().message());
+      co_return Effect::kChanged;
+    }
+    container.runs[id].start_sent = true;
+    measures_.container(spec(), name);
+    context_.events.pod(spec(), "Normal", "Started", "Container started", name);
+  }
   container.waiting.reset();
   container.retry = {};
-  context_.events.pod(spec(), "Normal", "Started", "Container started", name);
   co_await run_post_start(name, id);
   context_.cgroups_changed();
   co_await remove_old_containers(name);
@@ -323,8 +331,6 @@ rt::Task<> PodWorker::run_post_start(std::string name, std::string id) {
   if (!hook) co_return;
   ActionTarget target{id, pod_ips().empty() ? "" : pod_ips().front(), container};
   ActionResult result;
-  ContainerRun& run = containers_[name].runs[id];
-  run.in_post_start = true;
   const Outcome outcome = co_await interruptible(run_hook(std::move(target), hook, result));
   if (outcome == Outcome::kDone && result.outcome != ActionOutcome::kSuccess) {
     context_.events.pod(spec(), "Warning", "FailedPostStartHook", "PostStartHook failed: " + result.output,
@@ -333,7 +339,7 @@ rt::Task<> PodWorker::run_post_start(std::string name, std::string id) {
     co_await stop_one(id, name, "FailedPostStartHook");
     stop_deadline_ = {};
   }
-  run.in_post_start = false;
+  if (outcome == Outcome::kDone) context_.runtime.containers->finish_post_start(id);
 }
 
 // Of what has ended only the last is kept: for lastState and for the log of the previous container.

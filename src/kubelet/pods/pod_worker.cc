@@ -214,8 +214,9 @@ void PodWorker::complete(PodSnapshot& snapshot) {
   for (ContainerStatus& status : snapshot.containers) {
     if (status.state != ContainerState::kRunning) continue;
     ContainerRun& run = run_of(status);
+    run.start_sent = true;
     // A container is neither probed nor reported as running before its postStart hook has ended.
-    if (run.in_post_start) status.state = ContainerState::kCreated;
+    if (status.awaits_post_start && !ending()) status.state = ContainerState::kCreated;
     if (status.annotations.contains(kImageNameAnnotation)) continue;
     const auto container = find_container_spec(spec(), status.name);
     if (!container) continue;

@@ -143,6 +143,7 @@ class PodWorker {
   rt::Task<> retry_after_push(std::string name, std::string image, rt::WallTime retry);
   rt::Task<Effect> start(StartAction action);
   rt::Task<Effect> create_and_start(StartAction action, ImageInfo image);
+  rt::Task<Effect> finish_start(std::string name, std::uint32_t attempt, std::string id);
   rt::Task<std::string> pid_target(std::string name);
   void record_failed_start(const std::string& name, std::uint32_t attempt, std::string message);
   rt::Task<> run_post_start(std::string name, std::string id);

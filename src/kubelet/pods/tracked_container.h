@@ -10,9 +10,8 @@ namespace mk::kubelet {
 
 // What a pod's worker knows of one attempt of a container, and the runtime does not.
 struct ContainerRun {
-  bool start_sent = false;     // whether or not the runtime shows it running yet
-  bool in_post_start = false;  // its postStart hook runs
-  bool must_restart = false;   // it was stopped to start anew, whatever the restart policy says
+  bool start_sent = false;    // whether or not the runtime shows it running yet
+  bool must_restart = false;  // it was stopped to start anew, whatever the restart policy says
   bool lost_device_reported = false;
   std::optional<Resources> resources;  // as this kubelet set them
   std::optional<std::string> termination_message;

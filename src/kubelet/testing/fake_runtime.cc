@@ -108,6 +108,7 @@ rt::Task<Result<std::string>> FakeRuntime::create_container(std::string sandbox_
     status.created_at = clock_.now();
     status.log_path = config.log_path;
     status.annotations = config.annotations;
+    status.awaits_post_start = config.has_post_start;
     pod.containers.push_back(status);
     configs[config.name] = std::move(config);
     co_return status.id;
@@ -128,6 +129,10 @@ rt::Task<Result<void>> FakeRuntime::start_container(std::string id) {
   else
     notify(status->pod_uid);
   co_return ok();
+}
+
+void FakeRuntime::finish_post_start(const std::string& id) {
+  if (ContainerStatus* status = container(id)) status->awaits_post_start = false;
 }
 
 rt::Task<Result<void>> FakeRuntime::stop_container(std::string id, rt::Duration grace) {

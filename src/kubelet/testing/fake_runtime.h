@@ -48,6 +48,7 @@ class FakeRuntime : public ContainerRuntime {
   rt::Task<Result<void>> remove_sandbox(std::string sandbox_id) override;
   rt::Task<Result<std::string>> create_container(std::string sandbox_id, ContainerConfig config) override;
   rt::Task<Result<void>> start_container(std::string id) override;
+  void finish_post_start(const std::string& id) override;
   rt::Task<Result<void>> stop_container(std::string id, rt::Duration grace) override;
   rt::Task<Result<void>> remove_container(std::string id) override;
   rt::Task<Result<void>> update_resources(std::string id, LinuxResources resources) override;

@@ -58,6 +58,7 @@ class MeasuredRuntime : public ContainerRuntime {
   rt::Task<Result<void>> start_container(std::string id) override {
     return counted("start_container", runtime_->start_container(std::move(id)));
   }
+  void finish_post_start(const std::string& id) override { runtime_->finish_post_start(id); }
   rt::Task<Result<void>> stop_container(std::string id, rt::Duration grace) override {
     return counted("stop_container", runtime_->stop_container(std::move(id), grace));
   }

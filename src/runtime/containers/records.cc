@@ -154,6 +154,7 @@ Result<void> save(const SandboxRecord& sandbox, const ContainerRecord& container
   for (const auto group : status.groups) groups.emplace_back(group);
   out["groups"] = std::move(groups);
   out["deniedDevices"] = api::texts(status.denied_devices);
+  out["awaitsPostStart"] = status.awaits_post_start;
   out["cgroup"] = container.cgroup;
   out["level"] = container.level;
   out["tty"] = container.tty;
@@ -181,6 +182,7 @@ Result<std::shared_ptr<ContainerRecord>> load_container(const std::string& folde
   for (const api::Json& group : api::list(json, "groups"))
     if (group.is_number()) status.groups.push_back(group.to_number<std::int64_t>());
   status.denied_devices = api::strings(json, "deniedDevices");
+  status.awaits_post_start = api::flag(json, "awaitsPostStart");
   out->cgroup = api::str(json, "cgroup");
   out->level = api::str(json, "level");
   out->tty = api::flag(json, "tty");

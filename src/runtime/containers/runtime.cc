@@ -276,6 +276,7 @@ rt::Task<Result<std::string>> RuncRuntime::create_container(std::string sandbox_
   status.log_path = config.log_path;
   status.labels = config.labels;
   status.annotations = config.annotations;
+  status.awaits_post_start = config.has_post_start;
   container->cgroup = settings_.cgroups.path(sandbox->config.cgroup_parent, status.id);
   container->level = config.security.selinux.level;
   container->tty = config.tty;
@@ -324,6 +325,15 @@ rt::Task<Result<void>> RuncRuntime::start_container(std::string id) {
     co_return runc_error(answer.error(), container_folder(*sandbox, id) + "/runc.log")
         .wrap("start container " + container->status.name);
   co_return ok();
+}
+
+void RuncRuntime::finish_post_start(const std::string& id) {
+  const auto [sandbox, container] = find(id);
+  if (!container) return;
+  container->status.awaits_post_start = false;
+  if (const auto saved = save(*sandbox, *container); !saved.ok())
+    kLog.warn("cannot record the end of a postStart hook, so a restart of mk will repeat it", "container", id,
+              "error", saved.error().message());
 }
 
 rt::Task<Result<void>> RuncRuntime::reopen_log(std::string id) {

@@ -9,6 +9,7 @@
 //          -> ok <pid>; on err runc's log is in containers/<id>/runc.log
 //   start <id>                      -> ok; it follows the flag r too, which earlier supervisors ignore
 //   kill <id> <signal>              -> ok, also when it has exited
+//          both wait for a call of the runtime that creates or starts the container, and may be repeated
 //   exec <id> <name> <process.json> <console socket or "">   with three descriptors for its stdio
 //          -> ok <pid>; later "exec-exit <code> <signal>" on the same connection, whose end kills the program
 //   reopen <id>                     -> ok; its log was moved away, a new one begins

@@ -185,11 +185,37 @@ void end_operations(const Container* container) {
   _exit(0);
 }
 
+// A "start" or "kill" that waits for the call which creates or starts its container. That call may be of an
+// agent that has died.
+struct Deferred {
+  int connection, count;
+  char field[4][sizeof Container::id];
+  Deferred* next;
+};
+Deferred* deferred;
+
+bool is_starting(const char* id) {
+  for (const Operation* operation = operations; operation; operation = operation->next)
+    if (operation->kind != Operation::kExec && operation->container &&
+        strcmp(operation->container->id, id) == 0)
+      return true;
+  return false;
+}
+
+void defer(const Request& request) {
+  Deferred** last = &deferred;
+  while (*last) last = &(*last)->next;
+  *last = new Deferred{request.connection, request.count, {}, nullptr};
+  for (int i = 0; i < request.count; ++i)
+    snprintf((*last)->field[i], sizeof(*last)->field[i], "%s", request.field[i]);
+}
+
 void handle(Request& request) {
   const auto is = [&](const char* verb, int fields) {
     return request.count == fields && strcmp(request.field[1], verb) == 0;
   };
   if (is("create", 7)) return handle_create(request);
+  if ((is("start", 3) || is("kill", 4)) && is_starting(request.field[2])) return defer(request);
   if (is("start", 3)) return handle_start(request);
   if (is("kill", 4)) return handle_kill(request);
   if (is("exec", 6)) return handle_exec(request);
@@ -224,12 +250,29 @@ void handle(Request& request) {
   answer(request, false, "the pod's supervisor does not support this request; recreate the pod");
 }
 
+void resume_deferred() {
+  for (Deferred** link = &deferred; *link;) {
+    const Deferred* each = *link;
+    if (is_starting(each->field[2])) {
+      link = &(*link)->next;
+      continue;
+    }
+    *link = each->next;
+    Request request{each->connection, {}, each->count, {}, 0};
+    for (int i = 0; i < each->count; ++i) request.field[i] = each->field[i];
+    if (each->connection >= 0) handle(request);
+    delete each;
+  }
+}
+
 void forget_connection(int index) {
   close_fd(connections[index].fd);
   connections[index].watching = false;
   while (connections[index].unsent_count > 0) drop_first_unsent(connections[index]);
   for (Operation* operation = operations; operation; operation = operation->next)
     if (operation->connection == index) operation->connection = -1;
+  for (Deferred* each = deferred; each; each = each->next)
+    if (each->connection == index) each->connection = -1;
   // Whoever started a program and leaves, ends it. The pid is ours until it is reaped.
   for (Exec* exec = execs; exec; exec = exec->next) {
     if (exec->connection != index) continue;
@@ -343,6 +386,7 @@ void serve_streams(const Poller& poller) {
       if ((poller.ready(connections[i].fd) & POLLOUT) != 0) send_unsent(i);
       if ((poller.ready(connections[i].fd) & ~POLLOUT) != 0) receive(i);
     }
+    resume_deferred();
     if (poller.ready(listener) != 0) accept_agent();
   }
 }
