@@ -181,17 +181,14 @@ rt::Task<bool> EvictionManager::relieve(Breach breach) {
   co_return false;
 }
 
-// Containers that have ended first: then nobody needs their images.
+// Workers remove the containers of pods that have just ended, and then nobody needs their images.
 rt::Task<> EvictionManager::make_room() {
-  const auto heavy = [](const PodWorker* worker) { return worker->has_dead_weight(); };
-  auto workers = pods_.all_workers();
-  for (PodWorker* worker : workers)
-    if (heavy(worker)) worker->discard_containers();
+  const auto is_leaving = [](const PodWorker* worker) {
+    return worker->stopped() && !is_static(worker->pod());
+  };
   const auto until = context_.clock.mono() + kDiscardPatience;
-  while (std::any_of(workers.begin(), workers.end(), heavy) && context_.clock.mono() < until) {
+  while (std::ranges::any_of(pods_.workers(), is_leaving) && context_.clock.mono() < until)
     co_await context_.clock.sleep_for(kEndPoll);
-    workers = pods_.all_workers();
-  }
   co_await hooks_.drop_images();
 }
 

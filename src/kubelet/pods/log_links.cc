@@ -61,4 +61,23 @@ void remove_dead_log_links(const std::string& folder, const std::string& log_dir
   }
 }
 
+// "<namespace>_<name>_<uid>"; neither of the first two has an underscore.
+std::string uid_of_logs(std::string_view directory) {
+  return std::string(std::ranges::count(directory, '_') == 2 ? directory.substr(directory.rfind('_') + 1)
+                                                             : "");
+}
+
+void remove_logs(const std::string& log_dir, const std::string& folder, const std::set<std::string>& uids) {
+  const std::string prefix = log_dir + "/";
+  for (const std::string& name : names_in(log_dir))
+    if (uids.contains(uid_of_logs(name))) (void)remove_tree(prefix + name);
+  if (folder.empty()) return;
+  for (const std::string& name : names_in(folder)) {
+    const std::string link = fmt::format("{}/{}", folder, name), target = target_of(link);
+    if (!target.starts_with(prefix)) continue;
+    const std::string_view below = std::string_view(target).substr(prefix.size());
+    if (uids.contains(uid_of_logs(below.substr(0, below.find('/'))))) sys::unlink(link);
+  }
+}
+
 }  // namespace mk::kubelet

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <map>
+#include <set>
 #include <string>
 
 #include "mk/runtime/runtime.h"
@@ -20,5 +21,10 @@ void change_log_links(const std::string& folder, const LogLinks& before, const L
 
 // Removes links into `log_dir` whose file is gone: of containers that ended while nobody looked. Blocking.
 void remove_dead_log_links(const std::string& folder, const std::string& log_dir);
+
+// The uid in the name of a pod's directory of logs; "" for another name.
+std::string uid_of_logs(std::string_view directory);
+// Removes the logs of these pods from `log_dir`, and their links from `folder`, which may be "".
+void remove_logs(const std::string& log_dir, const std::string& folder, const std::set<std::string>& uids);
 
 }  // namespace mk::kubelet

@@ -18,6 +18,7 @@
 #include "mk/podnetwork/added_plugins.h"
 #include "pods/admission.h"
 #include "pods/app_armor.h"
+#include "pods/exit_record.h"
 #include "pods/log_links.h"
 #include "pods/preemption.h"
 #include "pods/resize.h"
@@ -43,12 +44,6 @@ std::vector<std::string> directories(const std::string& path) {
     if (entry->d_name[0] != '.') out.emplace_back(entry->d_name);
   ::closedir(dir);
   return out;
-}
-
-// "<namespace>_<name>_<uid>"; neither of the first two has an underscore.
-std::string uid_of_logs(const std::string& directory) {
-  return std::count(directory.begin(), directory.end(), '_') == 2 ? directory.substr(directory.rfind('_') + 1)
-                                                                  : std::string();
 }
 
 bool is_installer(const api::Object& pod) {
@@ -108,12 +103,15 @@ rt::Task<> PodManager::start(std::function<const api::Object&()> node, std::vect
   std::map<std::string, bool> running;
   for (const auto& snapshot : co_await context_.runtime.containers->snapshot()) {
     running[snapshot.sandbox.pod_uid] = true;
+    leftovers_.insert(snapshot.sandbox.pod_uid);
     if (context_.cpus != nullptr) adopt_cpus(*context_.cpus, snapshot);
   }
   auto links = [folder = context_.options.log_links, logs = context_.options.log_dir] {
     if (!folder.empty()) remove_dead_log_links(folder, logs);
   };
   co_await context_.pool.run(std::move(links));
+  auto list = [pods = context_.options.data_dir + "/pods"] { return directories(pods); };
+  for (auto& uid : co_await context_.pool.run(std::move(list))) leftovers_.insert(std::move(uid));
   // Nothing is waited for from here on: what changes after this list comes to on_pod().
   started_ = true;
   std::vector<api::Object> pods = pods_.all();
@@ -128,6 +126,7 @@ rt::Task<> PodManager::start(std::function<const api::Object&()> node, std::vect
   for (const auto& pod : pods) add(pod);
   announce_installers();
   tasks_.spawn("pod clean-up", clean_up());
+  tasks_.spawn("logs of deleted pods", keep_removing_logs());
 }
 
 void PodManager::on_mirror(const api::Object& before, const api::Object& after) {
@@ -173,7 +172,10 @@ void PodManager::on_pod(const api::Object& before, const api::Object& after) {
   // A re-list may show another pod in the place of one that went meanwhile.
   if (before && (!after || after.uid() != before.uid())) {
     const auto old = workers_.find(std::string(before.uid()));
-    if (old != workers_.end()) old->second->removed();
+    if (old != workers_.end())
+      old->second->removed();
+    else
+      remove_logs_of(std::string(before.uid()));
   }
   if (!after) {
     // A mirror may have waited for the name.
@@ -246,6 +248,13 @@ std::optional<ReasonMessage> PodManager::admit_new(corev1::Pod pod, const std::s
 void PodManager::add(const api::Object& pod) {
   const std::string uid(pod.uid());
   if (uid.empty() || workers_.count(uid) != 0) return;
+  // A pod that has ended needs a worker only for what an earlier kubelet has left, or to finish its deletion.
+  const bool has_leftovers = leftovers_.erase(uid) != 0;
+  const bool awaits_removal = corev1::Pod(pod).metadata().deletion_grace_period_seconds().value_or(0) > 0;
+  if (!has_leftovers && !awaits_removal && !is_static(pod) && is_final(corev1::Pod(pod).status())) {
+    if (pod.deleting()) remove_logs_of(uid);
+    return;
+  }
   api::Object mirror;
   if (is_static(pod)) mirror = pods_.get(pod.key());
   if (mirror && !is_mirror(mirror)) mirror = api::Object();
@@ -273,6 +282,14 @@ rt::Task<> PodManager::work(std::shared_ptr<PodWorker> worker, std::string uid) 
   co_await worker->run();
   const bool was_static = is_static(worker->pod());
   workers_.erase(uid);
+  // The pod may have changed while its worker ended.
+  if (const api::Object pod = pods_.get(worker->pod().key()); !worker->keeps_logs()) {
+    if (!worker->snapshot()) remove_logs_of(uid);  // the worker knows no links of an earlier one
+  } else if (!pod || pod.uid() != uid) {
+    remove_logs_of(uid);
+  } else if (pod.deleting() || !api::has_ended(pod)) {
+    add(pod);
+  }
   if (is_installer(worker->pod())) announce_installers();
   gone_.notify_all();
   if (was_static && static_changed) static_changed();
@@ -302,14 +319,23 @@ rt::Task<> PodManager::remove_files(std::string uid) {
     work.record(result, "pod " + uid);
     co_await context_.clock.sleep_for(std::chrono::seconds(5));  // a CSI driver may not be there yet
   }
-  auto logs = [dir = context_.options.log_dir, links = context_.options.log_links, uid] {
-    for (const auto& name : directories(dir)) {
-      if (uid_of_logs(name) != uid) continue;
-      (void)remove_tree(dir + "/" + name);
-      if (!links.empty()) remove_dead_log_links(links, dir + "/" + name);
-    }
-  };
-  co_await context_.pool.run(std::move(logs));
+  remove_logs_of(std::move(uid));
+}
+
+void PodManager::remove_logs_of(std::string uid) {
+  unwanted_logs_.insert(std::move(uid));
+  logs_unwanted_.notify_all();
+}
+
+// Each round reads the names of all logs, so the pause gathers the pods of a large deletion.
+rt::Task<> PodManager::keep_removing_logs() {
+  while (true) {
+    while (unwanted_logs_.empty()) co_await logs_unwanted_.wait();
+    auto work = [dir = context_.options.log_dir, links = context_.options.log_links,
+                 uids = std::exchange(unwanted_logs_, {})] { remove_logs(dir, links, uids); };
+    co_await context_.pool.run(std::move(work));
+    co_await context_.clock.sleep_for(std::chrono::seconds(1));
+  }
 }
 
 // What an earlier life of the kubelet has left of pods that are gone: in the runtime, and on the disk.
@@ -327,7 +353,8 @@ rt::Task<> PodManager::clean_up() {
       if (auto uid = uid_of_logs(name); !uid.empty()) uids.insert(std::move(uid));
     return uids;
   };
-  const auto found = co_await context_.pool.run(std::move(list));
+  auto found = co_await context_.pool.run(std::move(list));
+  for (const api::Object& pod : pods_.all()) found.erase(std::string(pod.uid()));
   for (const auto& uid : found) {
     if (workers_.count(uid) != 0) continue;
     if (co_await context_.runtime.containers->pod(uid)) continue;
@@ -363,6 +390,21 @@ const PodWorker* PodManager::find(const std::string& ns, const std::string& name
         (out == nullptr || !worker->terminating()))
       out = worker.get();
   return out;
+}
+
+api::Object PodManager::find_ended(const std::string& ns, const std::string& name) const {
+  const api::Object pod = pods_.get(api::Key(ns, name));
+  return pod && has_no_worker(pod) ? pod : api::Object();
+}
+
+std::vector<api::Object> PodManager::all_ended() const {
+  std::vector<api::Object> out = pods_.all();
+  std::erase_if(out, [this](const api::Object& pod) { return !has_no_worker(pod); });
+  return out;
+}
+
+bool PodManager::has_no_worker(const api::Object& pod) const {
+  return api::has_ended(pod) && !is_mirror(pod) && !workers_.contains(std::string(pod.uid()));
 }
 
 const PodWorker* PodManager::find_by_uid(const std::string& uid) const {

@@ -2,6 +2,7 @@
 
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 
 #include "pods/pod_context.h"
@@ -9,8 +10,8 @@
 
 namespace mk::kubelet {
 
-// The pods of this node: one worker for each uid, made when the pod arrives and dropped when nothing of it is
-// left.
+// The pods of this node: one worker for each uid, made when the pod arrives and dropped when it has
+// ended. The logs of an ended pod stay until its deletion.
 class PodManager {
  public:
   explicit PodManager(PodContext& context);
@@ -34,6 +35,9 @@ class PodManager {
   const PodWorker* find(const std::string& ns, const std::string& name) const;
   const PodWorker* find_by_uid(const std::string& uid) const;
   std::vector<const PodWorker*> workers() const;
+  // The pods that have ended and have no worker any more. find_ended() is empty for every other pod.
+  api::Object find_ended(const std::string& ns, const std::string& name) const;
+  std::vector<api::Object> all_ended() const;
   std::vector<PodWorker*> all_workers() const;
   PodWorker* by_uid(const std::string& uid) const;
   // What is in their volumes, by uid; looked at once a minute.
@@ -51,6 +55,9 @@ class PodManager {
   rt::Task<> work(std::shared_ptr<PodWorker> worker, std::string uid);
   rt::Task<> remove_orphan(PodSnapshot orphan);
   rt::Task<> remove_files(std::string uid);
+  void remove_logs_of(std::string uid);
+  rt::Task<> keep_removing_logs();
+  bool has_no_worker(const api::Object& pod) const;
   rt::Task<> clean_up();
 
   PodContext& context_;
@@ -58,8 +65,10 @@ class PodManager {
   std::function<const api::Object&()> node_;
   std::map<std::string, std::shared_ptr<PodWorker>> workers_;                          // by uid
   std::map<std::string, std::pair<rt::MonoTime, std::vector<VolumeReport>>> volumes_;  // by uid, as seen last
+  std::set<std::string> leftovers_;      // uids of which an earlier kubelet has left more than logs
+  std::set<std::string> unwanted_logs_;  // uids
   rt::Group tasks_;
-  rt::Event gone_;
+  rt::Event gone_, logs_unwanted_;
   bool started_ = false;
 };
 

@@ -7,6 +7,7 @@
 #include "mk/base/files.h"
 #include "mk/base/log.h"
 #include "mk/rt/all.h"
+#include "pods/exit_record.h"
 #include "pods/pod_subtask.h"
 #include "pods/pod_worker.h"
 #include "probes/action.h"
@@ -176,15 +177,18 @@ rt::Task<> PodWorker::remove_old_sandboxes() {
   for (const auto& id : ids) (void)co_await context_.runtime.containers->remove_sandbox(id);
 }
 
-rt::Task<PodStage> PodWorker::remove_if_deleted() {
-  co_await writer_.flush();
-  if (!removed_ && !pod().deleting()) {
-    if (discard_ && snapshot_) {
-      co_await remove_wholly(context_, *snapshot_);
-      co_await refresh();
-    }
-    co_return PodStage::kEnded;
-  }
+// The worker stays until the watch shows the end, because an earlier version of the pod would get a new one.
+rt::Task<PodStage> PodWorker::remove_containers() {
+  if (writer_.writes_mirror() || !watched_end_) co_return PodStage::kEnded;
+  final_status_ = current_status();
+  keeps_logs_ = true;
+  auto save = [logs = paths().logs, status = final_status_] { save_exit_record(logs, status.view()); };
+  co_await context_.pool.run(std::move(save));
+  if (snapshot_) co_await remove_wholly(context_, *snapshot_);
+  co_return PodStage::kRemoved;
+}
+
+rt::Task<PodStage> PodWorker::remove_deleted() {
   if (!deleted_at_) deleted_at_ = context_.clock.mono();
   if (!removed_ && !writer_.writes_mirror()) {
     const auto until = *deleted_at_ + kLinger;

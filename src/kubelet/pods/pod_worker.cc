@@ -5,6 +5,7 @@
 #include "context/events.h"
 #include "mk/kubelet/saved_pod.h"
 #include "mk/rt/contain.h"
+#include "pods/exit_record.h"
 #include "pods/resize.h"
 #include "pods/termination_message.h"
 
@@ -30,10 +31,12 @@ PodWorker::PodWorker(PodContext& context, api::Object pod)
                 wake();
               }),
       puller_(context),
-      granted_(granted_resources(pod)) {}
+      granted_(granted_resources(pod)),
+      watched_end_(api::has_ended(pod)) {}
 
 void PodWorker::update(api::Object pod) {
   const api::Object before = this->pod();
+  watched_end_ = api::has_ended(pod);
   if (!writer_.observe(std::move(pod))) return;
   reset_backoffs(before);
   volumes_dirty_ = true;  // labels and annotations may be in files
@@ -70,11 +73,6 @@ void PodWorker::reject(std::string reason, std::string message) {
 void PodWorker::evict(std::string reason, std::string message, std::chrono::seconds grace) {
   evicted_grace_ = grace;
   reject(std::move(reason), std::move(message));
-}
-
-void PodWorker::discard_containers() {
-  discard_ = true;
-  wake();
 }
 
 void PodWorker::wake() {
@@ -162,9 +160,7 @@ rt::Task<> PodWorker::sync() {
 rt::Task<PodStage> PodWorker::run_stage() {
   switch (stage_) {
     case PodStage::kAdopting:
-      // A status before the first look at the runtime would report running containers as lost.
-      tasks_.spawn("status writer of " + pod_key(spec()), writer_.run());
-      co_return PodStage::kAllocating;
+      co_return co_await adopt();
     case PodStage::kAllocating:
       if (waits_for_server(pod()) && !(snapshot_ && snapshot_->sandbox.ready)) break;
       co_return co_await allocate();
@@ -177,11 +173,27 @@ rt::Task<PodStage> PodWorker::run_stage() {
     case PodStage::kUnmounting:
       co_return co_await unmount_volumes();
     case PodStage::kEnded:
-      co_return co_await remove_if_deleted();
+      co_await writer_.flush();
+      if (removed_ || pod().deleting()) co_return co_await remove_deleted();
+      co_return co_await remove_containers();
     case PodStage::kRemoved:
       break;
   }
   co_return stage_;
+}
+
+rt::Task<PodStage> PodWorker::adopt() {
+  if (const auto status = spec().status(); writer_.writes_mirror()) {
+    // A static pod keeps its containers, which tell how it has ended.
+  } else if (is_final(status)) {
+    final_status_ = Owned(status);
+  } else {
+    auto load = [logs = paths().logs] { return load_exit_record(logs); };
+    final_status_ = co_await context_.pool.run(std::move(load));
+  }
+  // A status before the first look at the runtime would report running containers as lost.
+  tasks_.spawn("status writer of " + pod_key(spec()), writer_.run());
+  co_return final_status_.view() ? PodStage::kStopping : PodStage::kAllocating;
 }
 
 void PodWorker::enter(PodStage next) {
@@ -301,6 +313,7 @@ std::set<std::string> PodWorker::images_in_use() const {
 }
 
 Owned<corev1::PodStatus> PodWorker::make_status(corev1::Pod pod) const {
+  if (final_status_.view()) return is_final(pod.status()) ? Owned(pod.status()) : final_status_;
   StatusInputs inputs;
   inputs.snapshot = snapshot_ ? &*snapshot_ : nullptr;
   for (const auto& [name, container] : containers_) {

@@ -38,11 +38,11 @@ enum class PodStage {
   kRunning,     // the sandbox and the containers, with their restarts
   kStopping,    // hooks, signals and the sandbox; ends when no container runs
   kUnmounting,  // the final status, then the volumes
-  kEnded,       // logs and exit codes remain until the pod is deleted
-  kRemoved,
+  kEnded,       // the containers and the sandbox, and for a deleted pod also the object and the logs
+  kRemoved,     // at most the logs and the exit record remain, which PodManager removes with the pod
 };
 
-// One pod on this node, from its arrival until nothing of it is left. Level-triggered: whatever woke it (the
+// One pod on this node, from its arrival until it has ended. Level-triggered: whatever woke it (the
 // API, the runtime, a probe, a timer), it looks at everything again and moves towards what the spec asks for.
 // Only this task touches the pod's containers.
 class PodWorker {
@@ -56,9 +56,6 @@ class PodWorker {
   void wake();                                           // look again
   // Ends the pod for the good of the node ("Evicted", "Preempting"): phase Failed, a disruption.
   void evict(std::string reason, std::string message, std::chrono::seconds grace);
-  // The disk is full: once the pod has ended, its containers go before it is deleted. Their logs stay.
-  void discard_containers();
-  bool has_dead_weight() const { return stopped() && snapshot_.has_value(); }  // what discarding frees
   rt::Task<> run();
   rt::Task<> stop();  // ends the worker's own tasks; containers go on
 
@@ -68,7 +65,8 @@ class PodWorker {
   bool unmounted() const { return stage_ >= PodStage::kEnded; }      // its volumes are removed too
   Owned<corev1::PodStatus> current_status() const {
     return make_status(spec());
-  }  // which the API may not have yet
+  }                                                // which the API may not have yet
+  bool keeps_logs() const { return keeps_logs_; }  // the worker is done, but has not removed them
   bool terminating() const { return must_stop(); }
   const api::Object& pod() const { return writer_.pod(); }
   // Counts against the node's resources: it runs, or may still.
@@ -121,6 +119,7 @@ class PodWorker {
   rt::Task<> sync();
   rt::Task<> report_fault(std::string message);
   rt::Task<PodStage> run_stage();
+  rt::Task<PodStage> adopt();
   void enter(PodStage next);
   rt::Task<> refresh();
   void complete(PodSnapshot& snapshot);
@@ -192,7 +191,8 @@ class PodWorker {
   rt::Task<> until_stop_deadline();
   rt::Task<PodStage> unmount_volumes();
   rt::Task<> remove_old_sandboxes();
-  rt::Task<PodStage> remove_if_deleted();
+  rt::Task<PodStage> remove_containers();
+  rt::Task<PodStage> remove_deleted();
   void set_stop_deadline(rt::Duration grace);
 
   PodContext& context_;
@@ -210,6 +210,7 @@ class PodWorker {
   rt::WallTime sandbox_retry_, resize_retry_;                 // neither is tried again before then
   std::map<std::string, rt::WallTime> image_volume_retries_;  // by volume
   std::optional<ReasonMessage> failure_;
+  Owned<corev1::PodStatus> final_status_;  // once the containers may be gone
   std::optional<std::chrono::seconds> evicted_grace_;
   Allocation granted_;                      // by container name
   std::optional<Resources> pod_resources_;  // of the pod as a whole, as this kubelet set them
@@ -227,7 +228,9 @@ class PodWorker {
   rt::MonoTime stop_deadline_;
   std::optional<rt::MonoTime> deleted_at_;
   PodStage stage_ = PodStage::kAdopting;
-  bool removed_ = false, discard_ = false;     // requests: see removed() and discard_containers()
+  bool removed_ = false;  // see removed()
+  bool keeps_logs_ = false;
+  bool watched_end_;                           // the watch has delivered the pod with a terminal phase
   bool dirty_ = true, volumes_dirty_ = false;  // wake-ups that their tasks have not seen yet
 };
 

@@ -229,27 +229,30 @@ rt::Task<Result<void>> KubeletServer::route(std::shared_ptr<net::Exchange> excha
   co_return ok();
 }
 
+// The result is nullptr for a pod that has ended.
 Result<const PodWorker*> KubeletServer::owner_of_container(const Parts& parts) const {
-  const PodWorker* worker = pods_.find(parts[1], parts[2]);
-  if (worker == nullptr)
+  const api::Object ended = pods_.find_ended(parts[1], parts[2]);
+  const PodWorker* worker = ended ? nullptr : pods_.find(parts[1], parts[2]);
+  if (!ended && worker == nullptr)
     return not_there(fmt::format("pod \"{}/{}\" not found on this node", parts[1], parts[2]));
-  if (!find_container_spec(worker->pod(), parts.back()))
+  if (!find_container_spec(ended ? ended : worker->pod(), parts.back()))
     return not_there(fmt::format("container {} not found in pod {}", parts.back(), parts[2]));
   return worker;
 }
 
-// The logs of a container outlive the runtime's record of it, which a reboot removes.
+// The logs of a container outlive the runtime's record of it, which a reboot or the pod's end removes.
 Result<ContainerStatus> KubeletServer::logged_container(const Parts& parts, bool previous) const {
   MK_ASSIGN(const PodWorker* worker, owner_of_container(parts));
   const std::string& name = parts.back();
-  const auto current = worker->current_status();
+  const api::Object pod = worker ? worker->pod() : pods_.find_ended(parts[1], parts[2]);
+  const auto current = worker ? worker->current_status() : Owned(corev1::Pod(pod).status());
   MK_ASSIGN(const std::uint32_t attempt,
             logged_attempt(reported_status(current.view(), name), parts[2], previous));
-  if (const auto& snapshot = worker->snapshot())
-    for (const auto& status : snapshot->containers)
+  if (worker != nullptr && worker->snapshot())
+    for (const auto& status : worker->snapshot()->containers)
       if (status.name == name && status.attempt == attempt) return status;
   ContainerStatus out;
-  out.log_path = worker->paths().log(name, attempt);
+  out.log_path = PodPaths(context_.options, pod).log(name, attempt);
   return out;
 }
 
@@ -300,12 +303,13 @@ rt::Task<Result<void>> KubeletServer::serve_logs(std::shared_ptr<net::Exchange> 
 
 Result<ContainerStatus> KubeletServer::running_container(const Parts& parts) const {
   MK_ASSIGN(const PodWorker* worker, owner_of_container(parts));
-  const ContainerStatus* container = worker->snapshot() ? latest(*worker->snapshot(), parts.back()) : nullptr;
-  if (container == nullptr)
+  const ContainerStatus* container =
+      worker && worker->snapshot() ? latest(*worker->snapshot(), parts.back()) : nullptr;
+  if (worker != nullptr && container == nullptr)
     return Error(Reason::kBadRequest,
                  fmt::format("container \"{}\" in pod \"{}\" is waiting to start: ContainerCreating",
                              parts.back(), parts[2]));
-  if (container->state != ContainerState::kRunning)
+  if (container == nullptr || container->state != ContainerState::kRunning)
     return Error(Reason::kInternalError,
                  fmt::format("container not found (\"{}\"): it is not running", parts.back()));
   return *container;
@@ -352,6 +356,7 @@ std::string KubeletServer::pods_json() const {
   list.metadata().create();
   list.items().clear();
   for (const PodWorker* worker : pods_.workers()) list.items().append().set(worker->pod());
+  for (const api::Object& pod : pods_.all_ended()) list.items().append().set(pod);
   return list.json();
 }
 
