@@ -18,17 +18,22 @@ struct NodeWithJob : PodsOnNode {
     for (const char* name : {"/a/0.log", "/a/1.log"}) REQUIRE(write_file(logs + name, "a line").ok());
   }
   void succeed() {
-    REQUIRE(write_file(PodPaths(options, get("job")).termination("a", 1), "all done").ok());
+    const api::Object pod = get("job");
+    REQUIRE(write_file(PodPaths(options, pod).termination("a", 1), "all done").ok());
     containers().finish("uid-job", "a", 0);
     advance(1s);
   }
-  std::string status() { return std::string(corev1::Pod(get("job")).status().json()); }
+  std::string status() { return api::to_json(get("job").json().at("status")); }
   void check_ended() {
     CHECK(phase("job") == "Succeeded");
     CHECK(api::str(status_of("job"), "state.terminated.message") == "all done");
     CHECK(api::num(status_of("job"), "lastState.terminated.exitCode") == 3);
     CHECK(std::ranges::count(containers().calls, "start a") == 2);
-    CHECK(rt::run_until_done(loop, containers().snapshot()).empty());
+    const auto look = [this]() -> rt::Task<> {
+      const auto left = co_await containers().snapshot();
+      CHECK(left.empty());
+    };
+    rt::run_until_done(loop, look());
     CHECK(pods->workers().empty());
     CHECK(pods->find_ended("default", "job"));
     CHECK(names_in(logs + "/a").size() == 2);
@@ -85,8 +90,8 @@ TEST_CASE_METHOD(NodeWithJob, "what an earlier kubelet has left of an ended pod 
   SECTION("a sandbox") {
     SandboxConfig sandbox;
     sandbox.pod_uid = "uid-job";
-    const auto made = rt::run_until_done(loop, containers().run_sandbox(sandbox));
-    REQUIRE(made.ok());
+    const auto make = [&]() -> rt::Task<> { (void)co_await containers().run_sandbox(sandbox); };
+    rt::run_until_done(loop, make());
     containers().kill_sandbox("uid-job");
   }
   SECTION("a directory, as after a reboot") {

@@ -287,7 +287,7 @@ rt::Task<> PodManager::work(std::shared_ptr<PodWorker> worker, std::string uid) 
     if (!worker->snapshot()) remove_logs_of(uid);  // the worker knows no links of an earlier one
   } else if (!pod || pod.uid() != uid) {
     remove_logs_of(uid);
-  } else if (pod.deleting() || !api::has_ended(pod)) {
+  } else {
     add(pod);
   }
   if (is_installer(worker->pod())) announce_installers();
@@ -331,6 +331,8 @@ void PodManager::remove_logs_of(std::string uid) {
 rt::Task<> PodManager::keep_removing_logs() {
   while (true) {
     while (unwanted_logs_.empty()) co_await logs_unwanted_.wait();
+    // A static pod may have come back with the same uid.
+    std::erase_if(unwanted_logs_, [this](const std::string& uid) { return workers_.contains(uid); });
     auto work = [dir = context_.options.log_dir, links = context_.options.log_links,
                  uids = std::exchange(unwanted_logs_, {})] { remove_logs(dir, links, uids); };
     co_await context_.pool.run(std::move(work));

@@ -32,11 +32,11 @@ PodWorker::PodWorker(PodContext& context, api::Object pod)
               }),
       puller_(context),
       granted_(granted_resources(pod)),
-      watched_end_(api::has_ended(pod)) {}
+      watched_end_(is_final(corev1::Pod(pod).status())) {}
 
 void PodWorker::update(api::Object pod) {
   const api::Object before = this->pod();
-  watched_end_ = api::has_ended(pod);
+  watched_end_ = is_final(corev1::Pod(pod).status());
   if (!writer_.observe(std::move(pod))) return;
   reset_backoffs(before);
   volumes_dirty_ = true;  // labels and annotations may be in files

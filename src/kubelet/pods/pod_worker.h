@@ -230,7 +230,7 @@ class PodWorker {
   PodStage stage_ = PodStage::kAdopting;
   bool removed_ = false;  // see removed()
   bool keeps_logs_ = false;
-  bool watched_end_;                           // the watch has delivered the pod with a terminal phase
+  bool watched_end_;                           // the watch has delivered the pod with a final status
   bool dirty_ = true, volumes_dirty_ = false;  // wake-ups that their tasks have not seen yet
 };
 
