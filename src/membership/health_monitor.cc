@@ -3,6 +3,7 @@
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
 #include "mk/membership/membership.h"
+#include "mk/quorum/room.h"
 
 namespace mk::membership {
 namespace {
@@ -49,8 +50,8 @@ rt::Task<> HealthMonitor::run() {
     const rt::MonoTime due = parts_.clock.mono() + quorum::ClusterHealth::kTick;
     co_await parts_.clock.sleep_until(due);
     const rt::Duration late = parts_.clock.mono() - due;
-    const auto free = parts_.disk.free_bytes(parts_.store_dir);
-    disk_low_ = free.ok() && *free < quorum::kFreeForGrowth;
+    const auto room = quorum::check_room_for_growth(parts_.disk, parts_.store_dir);
+    disk_low_ = !room.ok() && room.error().is(Failure::kDiskFull);
     health_.tick(late);
     announce_changes();
     if (health_.should_restart())

@@ -2,6 +2,7 @@
 
 #include "mk/api/resource.h"
 #include "mk/base/log.h"
+#include "mk/quorum/room.h"
 
 namespace mk::node {
 namespace {
@@ -89,6 +90,10 @@ std::unique_ptr<Worker> ServerNode::make_worker() {
   worker.client_certificate = node_certificate(pki::Usage::kClient).value();
   worker.server_urls = [url = instance::local_api_url(options_, options_.https_listen_port)] {
     return std::vector{url};
+  };
+  worker.is_store_full = [dir = instance::store_dir(options_)] {
+    const auto room = quorum::check_room_for_growth(*store::make_real_disk(), dir);
+    return !room.ok() && room.error().is(Failure::kDiskFull);
   };
   worker.state = node_state_.get();
   worker.always_pulls_images = admission_.always_pulls_images();

@@ -262,6 +262,7 @@ kubelet::KubeletOptions kubelet_options(const WorkerOptions& worker) {
   out.server_urls = worker.server_urls;
   out.always_pulls_images = worker.always_pulls_images;
   out.on_server = !worker.alone;
+  if (worker.is_store_full) out.is_store_full = worker.is_store_full;
   out.client_certificate = worker.client_certificate;
   out.resolv_conf = resolv_conf(options);
   out.version = kVersion;

@@ -36,6 +36,7 @@ struct WorkerOptions {
   pki::KeyPair client_certificate;                        // this node's, for kubelets of others
   std::function<std::vector<std::string>()> server_urls;  // of the API, the one in use first
   bool alone = false;                                     // the process is nothing but this node
+  std::function<bool()> is_store_full;                    // on a server; see KubeletOptions
   bool always_pulls_images = false;  // the servers have enabled the admission plugin AlwaysPullImages
   const offline::NodeState* state = nullptr;  // required; it outlives the worker
   rt::MonoTime gateway_start;                 // safe mode keeps the gateway's last routes until then

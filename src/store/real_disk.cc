@@ -16,13 +16,20 @@
 namespace mk::store {
 namespace {
 
+std::uint64_t inodes_left(const std::string& path) {
+  const auto space = disk_space(existing_part(path));
+  return space.ok() && space->inodes > 0 ? static_cast<std::uint64_t>(space->free_inodes) : UINT64_MAX;
+}
+
 Error system_error(const char* what, const std::string& path) {
   const int code = errno;
   const std::string text = std::string(what) + " " + path + ": " + std::strerror(code);
   switch (code) {
     case ENOSPC:
     case EDQUOT:
-      return Error(Failure::kDiskFull, text + "; free some space");
+      return Error(Failure::kDiskFull,
+                   text + (inodes_left(path) == 0 ? "; the disk has no free inode, so delete some files"
+                                                  : "; free some space"));
     case ENOENT:
     case ENOTDIR:
       return Error(Reason::kNotFound, text);
@@ -232,6 +239,8 @@ class RealDisk : public Disk {
     if (const auto space = disk_space(dir); space.ok()) return static_cast<std::uint64_t>(space->free);
     return system_error("stat", dir);
   }
+
+  std::uint64_t free_inodes(const std::string& dir) override { return inodes_left(dir); }
 };
 
 }  // namespace

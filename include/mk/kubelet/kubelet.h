@@ -58,6 +58,8 @@ struct KubeletOptions {
   bool always_pulls_images = false;  // the servers have enabled the admission plugin AlwaysPullImages
   int heartbeat_seconds = 10;        // between renewals of the node's Lease
   bool on_server = false;            // the node shares its host with the control plane
+  // On a server: whether its store refuses new objects for lack of room. Blocking.
+  std::function<bool()> is_store_full = [] { return false; };
   // For each new pod that has addresses of its own, before anything runs in it. An error keeps it from
   // starting.
   std::function<rt::Task<Result<void>>(api::Object pod, std::vector<std::string> addresses)> admit_to_network;

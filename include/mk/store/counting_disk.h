@@ -41,6 +41,7 @@ class CountingDisk : public Disk {
   Result<void> remove(const std::string& path) override { return disk_->remove(path); }
   Result<void> sync_dir(const std::string& dir) override;
   Result<std::uint64_t> free_bytes(const std::string& dir) override { return disk_->free_bytes(dir); }
+  std::uint64_t free_inodes(const std::string& dir) override { return disk_->free_inodes(dir); }
 
   struct Counter {
     std::atomic<std::uint64_t> written_bytes{0}, syncs{0};

@@ -57,6 +57,8 @@ class Disk {
   virtual Result<void> remove(const std::string& path) = 0;  // of a file; none is not an error
   virtual Result<void> sync_dir(const std::string& dir) = 0;
   virtual Result<std::uint64_t> free_bytes(const std::string& dir) = 0;
+  // UINT64_MAX on a file system without a limit, or one that cannot be measured.
+  virtual std::uint64_t free_inodes(const std::string& /*dir*/) { return UINT64_MAX; }
 };
 
 std::unique_ptr<Disk> make_real_disk();

@@ -161,12 +161,10 @@ rt::Task<bool> EvictionManager::relieve(Breach breach) {
     breach.seen = still->seen;
   }
   auto pods = rank(co_await measure(signal), signal);
-  // A store that takes no write can neither record an eviction nor replace the pod, and the pod's files stay
-  // until it is recorded. So only a pod goes that may have filled the disk from the threshold on.
-  constexpr std::int64_t kStoreNeeds = 4 << 20;
-  const bool is_store_full = context_.options.on_server && resource_of(signal) == "ephemeral-storage" &&
-                             breach.seen.available < kStoreNeeds;
-  const std::int64_t least_usage = std::max(kStoreNeeds, breach.threshold.least.of(breach.seen.capacity));
+  // A store that takes no new object cannot replace an evicted pod. So only a pod goes that may have filled
+  // the disk from the threshold on.
+  const bool is_store_full = is_disk(signal) && co_await context_.pool.run(context_.options.is_store_full);
+  const std::int64_t least_usage = breach.threshold.least.of(breach.seen.capacity);
   for (const auto& use : pods) {
     if (is_critical(use.pod) || (is_store_full && use.usage < least_usage)) continue;
     auto grace = kHardGrace;

@@ -287,6 +287,19 @@ TEST_CASE("a disk that fills is emptied of what nobody needs before pods go") {
   CHECK(node.context.pressure.disk);
 }
 
+TEST_CASE("small pods stay for as long as the store could not replace them") {
+  ShortNode node(GENERATE("eviction-hard=nodefs.available<100%", "eviction-hard=nodefs.inodesFree<100%"));
+  const auto is_full = std::make_shared<std::atomic<bool>>(true);
+  node.options.is_store_full = [is_full] { return is_full->load(); };
+  node.create("web", R"({"containers":[{"name":"a","image":"img"}]})");
+  node.begin();
+  CHECK(node.context.pressure.disk);
+  CHECK(node.phase("web") == "Running");
+  *is_full = false;
+  for (int i = 0; i < 15; ++i) node.advance(1s);
+  CHECK(node.reason("web") == "Evicted");
+}
+
 TEST_CASE("a pod that passes the size limit of its emptyDir goes, without pressure") {
   ShortNode node("eviction-hard=");
   node.create("web", R"({"volumes":[{"name":"v","emptyDir":{"sizeLimit":"32Ki"}}],

@@ -5,6 +5,7 @@
 #include "log/salvage.h"
 #include "mk/base/log.h"
 #include "mk/quorum/health.h"
+#include "mk/quorum/room.h"
 #include "raft/pending.h"
 
 namespace mk::quorum {
@@ -84,18 +85,13 @@ void Maintenance::keep_reserve() {
   worker_->submit(job, [] {});
 }
 
-// The last megabytes are for deletions and small updates, such as a status.
 Result<void> Maintenance::check_space(const std::vector<store::Operation>& operations) const {
   const auto grows = [](const store::Operation& operation) {
     return operation.kind == store::Operation::Kind::kPut &&
            (operation.expected <= 0 || operation.value.size() > kSmallUpdate);
   };
   if (std::none_of(operations.begin(), operations.end(), grows)) return ok();
-  MK_ASSIGN(const std::uint64_t free, files_.disk.free_bytes(options_.dir));
-  if (free >= kFreeForGrowth) return ok();
-  return Error(Failure::kDiskFull, "the disk is full: only " + std::to_string(free >> 20) +
-                                       " MiB are free below " + options_.dir +
-                                       ": new objects and large updates are refused until there is more");
+  return check_room_for_growth(files_.disk, options_.dir);
 }
 
 // An entry that the log cannot write ends the process, so a full disk is noticed before the proposal.

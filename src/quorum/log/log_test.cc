@@ -1,4 +1,5 @@
 #include "log.h"
+#include "mk/store/counting_disk.h"
 
 #include "log_model.h"
 #include "record.h"
@@ -411,6 +412,38 @@ TEST_CASE("A disk that is nearly full takes votes and what is on its way, then n
   REQUIRE(other->truncate(0).ok());
   bench.append(model, {make_entry(2, 1, "there is room again")});
   REQUIRE(bench.log->sync().ok());
+  CHECK(bench.restart().value() == model);
+}
+
+TEST_CASE("Without a free inode the log goes on in its last segment") {
+  struct InodeLimit : store::CountingDisk {
+    using CountingDisk::CountingDisk;
+    Result<std::unique_ptr<store::File>> open(const std::string& path, Open mode) override {
+      if (is_reached && !exists(path).value()) return Error(Failure::kDiskFull, "no inode");
+      return CountingDisk::open(path, mode);
+    }
+    bool is_reached = true;
+  };
+  Bench bench(1);
+  LogModel model = bench.open().value();
+  bench.log.reset();
+  InodeLimit disk(bench.disk->mount());
+  const auto write_ten = [&] {
+    LogContent content;
+    const auto log = open_log(disk, bench.options, content).value();
+    REQUIRE(LogModel::of(content) == model);
+    for (int i = 0; i < 10; ++i) {
+      model.entries.push_back(make_entry(model.last() + 1, 1, std::string(2000, 'x')));
+      REQUIRE(log->append({model.entries.back()}).ok());
+      REQUIRE(log->sync().ok());
+    }
+  };
+  write_ten();
+  write_ten();
+  CHECK(bench.segments().size() == 1);
+  disk.is_reached = false;
+  write_ten();
+  CHECK(bench.segments().size() > 1);
   CHECK(bench.restart().value() == model);
 }
 

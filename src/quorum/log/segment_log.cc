@@ -244,6 +244,8 @@ class SegmentLog : public Log {
       if (!names_synced_) MK_TRY(sync_names());
     }
     auto opened = disk_.open(spare.path, store::Disk::Open::kCreate);
+    // A disk without a free inode has room for the batch only in the current segment.
+    if (!opened.ok() && opened.error().is(Failure::kDiskFull) && file_ != nullptr) return extend(sealed);
     if (!opened.ok()) return keep_failure(std::move(opened).error());
     auto file = std::move(opened).value();
     std::uint64_t size = 0;
