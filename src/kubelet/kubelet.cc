@@ -142,6 +142,8 @@ class NodeKubelet : public Kubelet {
     if (!options_.cri_socket.empty()) MK_CO_TRY(cri_.start());
     images_ = std::make_unique<ImageCollector>(context_, pods_, settings);
     images_->start(group_);
+    context_.before_pull = [this] { return images_->before_pull(); };
+    context_.remove_unused_images = [this] { return images_->remove_unused(); };
     EvictionManager::Hooks hooks{[this] { node_.want_status(); }, [this] { return images_->make_room(); }};
     eviction_ = std::make_unique<EvictionManager>(context_, pods_, settings, std::move(hooks));
     eviction_->start(group_);

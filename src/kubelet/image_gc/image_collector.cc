@@ -76,7 +76,8 @@ std::set<std::string> ImageCollector::look() {
   std::map<std::string, ImageAge> ages;
   for (const auto& image : context_.runtime.images->list()) {
     const auto known = ages_.find(image.id);
-    auto& age = ages[image.id] = known == ages_.end() ? ImageAge{now, {}} : known->second;
+    auto& age = ages[image.id] =
+        known == ages_.end() ? ImageAge{image.stored_at.value_or(now), {}} : known->second;
     // The clock may have been put back.
     age.first_seen = std::min(age.first_seen, now);
     if (in_use.count(image.id) != 0 || age.last_used > now) age.last_used = now;
@@ -87,10 +88,10 @@ std::set<std::string> ImageCollector::look() {
 }
 
 // Deletes until so much is gone; what shares layers with others frees less than it says.
-rt::Task<std::int64_t> ImageCollector::free_bytes(std::int64_t wanted) {
+rt::Task<std::int64_t> ImageCollector::free_bytes(std::int64_t wanted, rt::Duration age_min) {
   const auto in_use = look();
   const auto images =
-      unused_images(context_.runtime.images->list(), in_use, ages_, context_.clock.now(), age_min_);
+      unused_images(context_.runtime.images->list(), in_use, ages_, context_.clock.now(), age_min);
   std::int64_t freed = 0;
   for (const auto& image : images) {
     if (freed >= wanted) break;
@@ -121,20 +122,40 @@ rt::Task<bool> ImageCollector::remove(ImageInfo image) {
   co_return true;
 }
 
+rt::Task<bool> ImageCollector::remove_unused() {
+  co_return co_await free_bytes(kAll, rt::Duration::zero()) > 0;
+}
+
 rt::Task<> ImageCollector::make_room() {
-  (void)co_await free_bytes(kAll);
+  (void)co_await remove_unused();
   co_await context_.runtime.images->discard(UnfinishedPulls::kAll);
 }
 
 rt::Task<> ImageCollector::collect() {
   co_await remove_old_images();
   co_await context_.runtime.images->discard(UnfinishedPulls::kExpired);
+  const auto wanted = co_await excess();
+  if (wanted == 0) co_return;
+  const auto freed = co_await free_bytes(wanted, age_min_);
+  if (freed >= wanted) co_return;
+  context_.events.node(
+      "Warning", "FreeDiskSpaceFailed",
+      fmt::format("Failed to garbage collect required amount of images. Attempted to free {} bytes, "
+                  "but only found {} bytes eligible to free.",
+                  wanted, freed));
+}
+
+rt::Task<> ImageCollector::before_pull() {
+  if (const auto wanted = co_await excess(); wanted > 0) (void)co_await free_bytes(wanted, age_min_);
+}
+
+rt::Task<std::int64_t> ImageCollector::excess() {
   auto read = [dir = context_.options.data_dir] { return read_signals(dir); };
   const Observations seen = co_await context_.pool.run(std::move(read));
   const auto files = seen.find(Signal::kImageFs);
-  if (files == seen.end()) co_return;
+  if (files == seen.end()) co_return 0;
   const Observation disk = files->second;
-  if (bytes_to_free(disk.available, disk.capacity, high_, low_) == 0) co_return;
+  if (bytes_to_free(disk.available, disk.capacity, high_, low_) == 0) co_return 0;
   // The trash counts as free space, because it gives way before the disk is short.
   auto ask_trash = [trash = trash_of(context_.options),
                     dir = measured_directory(context_.options.data_dir, Signal::kImageFs), disk, high = high_,
@@ -142,15 +163,7 @@ rt::Task<> ImageCollector::collect() {
     return bytes_to_free(disk.available + std::min(trash.reclaimable(dir), disk.capacity), disk.capacity,
                          high, low);
   };
-  const auto wanted = co_await context_.pool.run(std::move(ask_trash));
-  if (wanted == 0) co_return;
-  const auto freed = co_await free_bytes(wanted);
-  if (freed >= wanted) co_return;
-  context_.events.node(
-      "Warning", "FreeDiskSpaceFailed",
-      fmt::format("Failed to garbage collect required amount of images. Attempted to free {} bytes, "
-                  "but only found {} bytes eligible to free.",
-                  wanted, freed));
+  co_return co_await context_.pool.run(std::move(ask_trash));
 }
 
 }  // namespace mk::kubelet

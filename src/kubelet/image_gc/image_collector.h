@@ -36,13 +36,16 @@ class ImageCollector {
   ImageCollector(const ImageCollector&) = delete;
 
   void start(rt::Group& group);
-  rt::Task<> collect();    // old images, and down to the low threshold if the disk is above the high one
-  rt::Task<> make_room();  // everything that may go, including what failed pulls have left
+  rt::Task<> collect();      // old images, and down to the low threshold if the disk is above the high one
+  rt::Task<> before_pull();  // down to the low threshold if the disk is above the high one
+  rt::Task<bool> remove_unused();  // however young they are; false if there was none
+  rt::Task<> make_room();          // those, and what failed pulls have left
 
  private:
   rt::Task<> run();
   std::set<std::string> look();  // who uses what; remembers when
-  rt::Task<std::int64_t> free_bytes(std::int64_t wanted);
+  rt::Task<std::int64_t> free_bytes(std::int64_t wanted, rt::Duration age_min);
+  rt::Task<std::int64_t> excess();  // the bytes that the thresholds ask to free
   rt::Task<> remove_old_images();
   rt::Task<bool> remove(ImageInfo image);
 

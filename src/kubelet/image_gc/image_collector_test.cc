@@ -63,11 +63,6 @@ TEST_CASE("images that pods have, in containers and volumes, stay when room is m
   CHECK(node.images().is_needed_by_pod(node.images().find("volume")->id));
   CHECK_FALSE(node.images().is_needed_by_pod(node.images().find("spare")->id));
   once(collector.make_room());
-  CHECK(node.images().list().size() == 3);  // too young to go
-  node.clock.ahead -= 12h;                  // a correction of the clock does not keep them young
-  once(collector.make_room());
-  node.advance(3min);
-  once(collector.make_room());
   CHECK(node.images().find("img"));
   CHECK(node.images().find("volume"));
   CHECK_FALSE(node.images().find("spare"));
@@ -75,6 +70,37 @@ TEST_CASE("images that pods have, in containers and volumes, stay when room is m
   node.advance(1s);
   once(collector.make_room());
   CHECK(node.images().list().empty());
+}
+
+TEST_CASE("the minimum age of an image counts from its record, and survives a correction of the clock") {
+  PodsOnNode node;
+  node.images().add("old", node.clock.now() - 1h);
+  node.images().add("new", node.clock.now());
+  const auto settings = parse_kubelet_arguments({"image-gc-high-threshold=0", "image-gc-low-threshold=0"});
+  REQUIRE(make_dirs(node.options.data_dir + "/layers").ok());
+  ImageCollector collector(node.context, *node.pods, *settings);
+  rt::run_until_done(node.loop, collector.before_pull());
+  CHECK_FALSE(node.images().find("old"));
+  node.clock.ahead -= 12h;
+  rt::run_until_done(node.loop, collector.collect());
+  CHECK(node.images().find("new"));
+  node.advance(3min);
+  rt::run_until_done(node.loop, collector.collect());
+  CHECK_FALSE(node.images().find("new"));
+}
+
+TEST_CASE("a pull for which the disk is too full takes the room of unused images") {
+  PodsOnNode node;
+  ImageCollector collector(node.context, *node.pods, *parse_kubelet_arguments({}));
+  node.context.remove_unused_images = [&collector] { return collector.remove_unused(); };
+  node.images().capacity = 1;
+  node.images().in_registry = {"next", "third"};
+  node.create("web", R"({"containers":[{"name":"a","image":"next"}]})");
+  CHECK(node.phase("web") == "Running");
+  CHECK_FALSE(node.images().find("img"));
+  node.create("late", R"({"containers":[{"name":"a","image":"third"}]})");
+  CHECK(node.phase("late") == "Pending");
+  CHECK(node.images().pulls == 3);
 }
 
 TEST_CASE("an image that stays unused beyond the maximum age is deleted, whatever the time of day says") {

@@ -263,14 +263,20 @@ rt::Task<ImageAnswer> ImagePuller::pull(api::Object pod, std::string container, 
   ImageStore& images = *context_.runtime.images;
   std::vector<RegistryAuth> auths;
   if (pushed.empty()) auths = co_await credentials(pod, image);
-  auto transfer =
-      pushed.empty() ? images.pull(image, std::move(auths)) : images.pull_pushed(pushed, servers());
   const ProgressReport report = [&](const std::string& text) {
     context_.events.pod(pod, "Normal", "Pulling", fmt::format("Pulling image \"{}\": {}", image, text),
                         container);
   };
-  auto pulled = co_await pull_with_progress(images, context_.clock, pushed.empty() ? image : pushed,
-                                            std::move(transfer), kTellProgress, report);
+  const auto attempt = [&] {
+    return pull_with_progress(
+        images, context_.clock, pushed.empty() ? image : pushed,
+        pushed.empty() ? images.pull(image, auths) : images.pull_pushed(pushed, servers()), kTellProgress,
+        report);
+  };
+  co_await context_.before_pull();
+  auto pulled = co_await attempt();
+  const bool lacks_room = !pulled.ok() && pulled.error().is(Failure::kDiskFull);
+  if (lacks_room && co_await context_.remove_unused_images()) pulled = co_await attempt();
   if (pulled.ok()) {
     backoff_.forget(image);
     const auto ms =

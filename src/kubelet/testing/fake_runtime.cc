@@ -213,12 +213,13 @@ rt::Task<Result<rt::AsyncFd>> FakeRuntime::dial(std::string sandbox_id, int) {
   co_return unknown(sandbox_id);
 }
 
-void FakeImages::add(const std::string& name) {
+void FakeImages::add(const std::string& name, std::optional<rt::WallTime> stored_at) {
   ImageInfo info;
   info.id = "sha256:" + name;
   info.names = {name};
   info.command = {"/run"};
   info.size = 1000;
+  info.stored_at = stored_at;
   images_[name] = std::move(info);
 }
 
@@ -239,6 +240,7 @@ rt::Task<Result<ImageInfo>> FakeImages::pull(std::string reference, std::vector<
   while (pulled) co_await go_on.wait();
   if (in_registry.count(reference) == 0)
     co_return Error(Reason::kNotFound, "no such image in the registry: " + reference);
+  if (images_.size() >= capacity) co_return Error(Failure::kDiskFull, "the disk is full");
   add(reference);
   co_return images_[reference];
 }

@@ -76,7 +76,8 @@ class FakeRuntime : public ContainerRuntime {
 
 class FakeImages : public ImageStore {
  public:
-  void add(const std::string& name);  // is on the node
+  void add(const std::string& name, std::optional<rt::WallTime> stored_at = {});  // is on the node
+  std::size_t capacity = SIZE_MAX;    // a pull beyond so many images finds the disk full
   std::set<std::string> in_registry;  // can be pulled
   int pulls = 0;
   std::optional<PullProgress> pulled;  // a pull waits as long as it is set, for go_on

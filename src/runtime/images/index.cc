@@ -84,6 +84,12 @@ Result<StoredImage> decode(std::string_view text) {
   return out;
 }
 
+std::optional<rt::WallTime> written_at(const std::string& path) {
+  struct stat info {};
+  if (sys::stat(path, &info) != 0) return std::nullopt;
+  return rt::WallTime(std::chrono::seconds(info.st_mtim.tv_sec));
+}
+
 bool erase_from(std::vector<std::string>& list, const std::string& what) {
   return std::erase(list, what) != 0;
 }
@@ -120,6 +126,7 @@ Result<void> ImageIndex::load() {
                 image.error().message());
       continue;
     }
+    image->info.stored_at = written_at(file);
     std::string id = image->info.id;
     images_.insert_or_assign(std::move(id), std::move(*image));
   }
@@ -172,6 +179,7 @@ Result<void> ImageIndex::add(StoredImage image) {
     image.info.is_pushed = image.info.is_pushed || known->info.is_pushed;
   }
   MK_TRY(save(image));
+  image.info.stored_at = written_at(path(id));
   images_.insert_or_assign(id, std::move(image));
   // After the new owner is durable: a crash in between leaves a name twice, never lost.
   for (auto& [other_id, other] : images_) {

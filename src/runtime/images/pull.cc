@@ -281,8 +281,9 @@ Result<StoredImage> pull_image(ImageJob& job, const Reference& reference,
     auto image = pull_from(job, endpoint, reference, credentials);
     if (image.ok()) return image;
     last = std::move(image).error();
+    if (last.is(Failure::kDiskFull)) mirrors.clear();  // no other endpoint can help
     was_refused |= last.is(Reason::kForbidden);
-    if (&endpoint == &endpoints.back() || *job.stop) break;
+    if (&endpoint == &endpoints.back() || *job.stop || last.is(Failure::kDiskFull)) break;
     kLog.warn("mirror failed, trying the next", "image", reference.str(), "mirror", endpoint.host, "error",
               last.message());
     mirrors += "mirror " + last.message() + "; ";
