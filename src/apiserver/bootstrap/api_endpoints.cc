@@ -6,6 +6,16 @@
 
 namespace mk::apiserver {
 
+std::vector<ServerInfo> endpoint_servers(std::vector<ServerInfo> members, const std::string& own_address) {
+  std::erase_if(members, [](const ServerInfo& each) {
+    const auto address = IpAddress::parse(host_of(each.api_address));
+    return each.witness || (!each.self && address && address->is_loopback());
+  });
+  for (ServerInfo& each : members)
+    if (each.self) each.api_address = own_address;
+  return members;
+}
+
 bool decides_readiness(const std::vector<ServerInfo>& servers) {
   return std::ranges::any_of(servers, [](const ServerInfo& each) { return each.leader && each.self; });
 }

@@ -11,6 +11,10 @@
 // agents and port reservations need all members.
 namespace mk::apiserver {
 
+// The members that have an API. The stored addresses may be outdated at a start, so this server is listed at
+// `own_address` ("host:port"), and another one at a loopback address is left out.
+std::vector<ServerInfo> endpoint_servers(std::vector<ServerInfo> members, const std::string& own_address);
+
 // The leader decides.
 bool decides_readiness(const std::vector<ServerInfo>& servers);
 

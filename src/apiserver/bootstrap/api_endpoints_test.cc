@@ -34,3 +34,15 @@ TEST_CASE("the leader decides which servers are ready endpoints, and one always 
   CHECK(unready("ABc", ' ') == "b");
   CHECK(unready("b", 'b').empty());
 }
+
+TEST_CASE("the API's endpoints do not depend on whether a restored server has replaced its stored address") {
+  std::vector<apiserver::ServerInfo> members(4);
+  members[0].api_address = members[1].api_address = "127.0.0.1:6443";
+  members[0].self = true;
+  members[2].api_address = "10.0.0.2:6443";
+  members[3].witness = true;
+  std::vector<std::string> addresses;
+  for (const auto& each : apiserver::endpoint_servers(members, "10.0.0.1:6443"))
+    addresses.push_back(each.api_address);
+  CHECK(addresses == std::vector<std::string>{"10.0.0.1:6443", "10.0.0.2:6443"});
+}
