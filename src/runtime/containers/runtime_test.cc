@@ -467,6 +467,22 @@ TEST_CASE("the supervisor runs from the first folder that lets programs run", "[
   unmount(barred);
 }
 
+TEST_CASE("the supervisor of another release keeps its file for as long as it runs", "[root]") {
+  if (skip_without_runtime()) return;
+  TestNode node;
+  const auto pod = node.sandbox({});
+  const std::string folder = node.dir + "/bin", earlier = folder + "/mk-supervisor-earlier";
+  REQUIRE(::rename((folder + "/" + supervisor_name()).c_str(), earlier.c_str()) == 0);
+  node.make_runtime();
+  CHECK(file_exists(earlier));
+  REQUIRE(run(node.loop, node.runtime->remove_sandbox(pod.id)).ok());
+  for (int i = 0; i < 6000 && file_exists(earlier); ++i) {
+    REQUIRE(place_supervisor({folder}).ok());
+    ::usleep(5000);
+  }
+  CHECK_FALSE(file_exists(earlier));
+}
+
 TEST_CASE("an image's volumes are writable folders with the image's content", "[root]") {
   if (skip_without_runtime()) return;
   TestNode node;

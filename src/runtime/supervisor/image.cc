@@ -1,5 +1,7 @@
 #include "supervisor/image.h"
 
+#include <fcntl.h>
+
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
 #include "mk/base/sys.h"
@@ -19,6 +21,12 @@ std::string_view packed_program() {
   return {mk_supervisor_begin, static_cast<std::size_t>(mk_supervisor_end - mk_supervisor_begin)};
 }
 
+// The kernel lets nobody open a running program for writing.
+bool is_running(const std::string& path) {
+  const UniqueFd file(sys::open(path, O_WRONLY | O_NONBLOCK | O_NOFOLLOW | O_CLOEXEC));
+  return !file && errno == ETXTBSY;
+}
+
 }  // namespace
 
 std::string supervisor_name() {
@@ -35,7 +43,7 @@ Result<std::string> place_supervisor(const std::vector<std::string>& folders) {
       MK_TRY(replace_file(path, program, 0700));
     }
     for (const auto& other : names_in(folder))
-      if (other != name) MK_TRY(remove_tree(folder + "/" + other));
+      if (other != name && !is_running(folder + "/" + other)) MK_TRY(remove_tree(folder + "/" + other));
     if (sys::access(path, X_OK) == 0) return path;
   }
   return Error(Reason::kInvalid, "no pod can run: " + join(folders, " and ") +
