@@ -40,6 +40,8 @@ constexpr const char* kDefaultRules = R"(
   ptrace (trace,read,tracedby,readby) peer="crun//&mk-default",
   ptrace (trace,read,tracedby,readby) peer="mk-default//&{crun,runc,unconfined}",
   deny mount,
+  deny network alg,
+  deny network vsock,
   deny /proc/{kcore,sysrq-trigger} rwklx,
   # In /proc, only the directories of processes and /proc/sys/kernel/shm* are writable.
   deny /proc/* w,
