@@ -273,6 +273,9 @@ class ContainerRuntime {
   // Stop signal, then SIGKILL after the grace; returns when it has exited.
   virtual rt::Task<Result<void>> stop_container(std::string id, rt::Duration grace) = 0;
   virtual rt::Task<Result<void>> remove_container(std::string id) = 0;
+  // Deletes the writable layers and the configurations of all exited containers. Their statuses and logs
+  // stay.
+  virtual rt::Task<> reclaim() = 0;
   virtual rt::Task<Result<void>> update_resources(std::string id, LinuxResources resources) = 0;
   // Of the pod as a whole; limits of 0 are lifted. A limit must not be below those of its containers.
   virtual rt::Task<Result<void>> update_sandbox_resources(std::string sandbox_id,

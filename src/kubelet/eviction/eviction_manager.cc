@@ -187,6 +187,7 @@ rt::Task<> EvictionManager::make_room() {
   const auto until = context_.clock.mono() + kDiscardPatience;
   while (std::ranges::any_of(pods_.workers(), is_leaving) && context_.clock.mono() < until)
     co_await context_.clock.sleep_for(kEndPoll);
+  co_await context_.runtime.containers->reclaim();
   co_await hooks_.drop_images();
 }
 

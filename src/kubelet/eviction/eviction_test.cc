@@ -281,6 +281,8 @@ TEST_CASE("a disk that fills is emptied of what nobody needs before pods go") {
   node.create("web", R"({"containers":[{"name":"a","image":"img"}]})");
   node.begin();
   CHECK(node.rooms >= 1);
+  const auto& calls = node.containers().calls;
+  CHECK(std::ranges::find(calls, "reclaim") < std::ranges::find(calls, "stop a"));
   CHECK(node.phase("done") == "Succeeded");
   CHECK(api::num(node.status_of("done"), "state.terminated.exitCode", -1) == 0);
   CHECK(node.reason("web") == "Evicted");

@@ -51,6 +51,10 @@ class FakeRuntime : public ContainerRuntime {
   void finish_post_start(const std::string& id) override;
   rt::Task<Result<void>> stop_container(std::string id, rt::Duration grace) override;
   rt::Task<Result<void>> remove_container(std::string id) override;
+  rt::Task<> reclaim() override {
+    calls.push_back("reclaim");
+    co_return;
+  }
   rt::Task<Result<void>> update_resources(std::string id, LinuxResources resources) override;
   rt::Task<Result<void>> update_sandbox_resources(std::string sandbox_id, LinuxResources resources) override;
   rt::Task<Result<void>> update_group(std::string cgroup, LinuxResources resources) override;

@@ -65,6 +65,7 @@ class MeasuredRuntime : public ContainerRuntime {
   rt::Task<Result<void>> remove_container(std::string id) override {
     return counted("remove_container", runtime_->remove_container(std::move(id)));
   }
+  rt::Task<> reclaim() override { return runtime_->reclaim(); }
   rt::Task<Result<void>> update_resources(std::string id, LinuxResources resources) override {
     return counted("update_container", runtime_->update_resources(std::move(id), std::move(resources)));
   }

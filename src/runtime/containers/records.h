@@ -28,6 +28,7 @@ struct ContainerRecord {
   bool tty = false, has_stdin = false;
   int stop_signal = 15;
   int pid = 0;
+  bool is_reclaimed = false;        // only its records are left
   rt::Event changed;                // its state
   MemoryCharge memory;              // for a large config.json, which is on a tmpfs
   std::shared_ptr<DiskGrant> room;  // for its files in the run directory

@@ -307,6 +307,7 @@ rt::Task<Result<std::string>> RuncRuntime::create_container(std::string sandbox_
   }
   if (!result.ok()) {
     co_await drop_container(sandbox, container);
+    if (result.error().is(Failure::kDiskFull)) co_await reclaim();  // for the next attempt
     co_return std::move(result).error().wrap("create container " + container->status.name);
   }
   container->memory.force(bytes);
@@ -387,13 +388,10 @@ rt::Task<> RuncRuntime::forget(Sandbox sandbox, std::string id) {
   (void)co_await ask(sandbox, std::move(request));
 }
 
-rt::Task<> RuncRuntime::drop_container(Sandbox sandbox, Container container) {
+rt::Task<> RuncRuntime::remove_files(Sandbox sandbox, Container container, std::string path) {
   const std::string id = container->status.id;
-  // First, as it ends a runc that is making the container right now; and last, when it runs no longer.
-  co_await forget(sandbox, id);
   auto work = [runc = runtime_of(*sandbox).value_or(""), root = settings_.options.run_dir + "/runc", id,
-               rootfs = rootfs_folder(id), folder = container_folder(*sandbox, id),
-               cgroups = settings_.cgroups, group = container->cgroup,
+               rootfs = rootfs_folder(id), path, cgroups = settings_.cgroups, group = container->cgroup,
                environment = runtime_environment()]() -> Result<void> {
     if (file_exists(root + "/" + id)) {
       cgroups.kill_all(group);
@@ -403,13 +401,35 @@ rt::Task<> RuncRuntime::drop_container(Sandbox sandbox, Container container) {
       MK_TRY(remove_tree(root + "/" + id));  // the runtime may have been removed, or may have failed
     }
     MK_TRY(remove_rootfs(rootfs));
-    return remove_tree(folder);
+    return remove_tree(path);
   };
   const auto removed = co_await pool_.run(std::move(work));
   if (!removed.ok())
     kLog.warn("cannot remove a container completely", "container", id, "error", removed.error().message());
+}
+
+rt::Task<> RuncRuntime::drop_container(Sandbox sandbox, Container container) {
+  const std::string id = container->status.id;
+  container->is_reclaimed = true;
+  // First, as it ends a runc that is making the container right now; and last, when it runs no longer.
+  co_await forget(sandbox, id);
+  co_await remove_files(sandbox, container, container_folder(*sandbox, id));
   co_await forget(sandbox, id);
   sandbox->containers.erase(id);
+}
+
+rt::Task<> RuncRuntime::reclaim() {
+  std::vector<Found> exited;
+  for (const auto& [sandbox_id, sandbox] : sandboxes_)
+    for (const auto& [id, container] : sandbox->containers)
+      if (container->status.state == ContainerState::kExited) exited.push_back({sandbox, container});
+  for (const Found& each : exited) {
+    if (std::exchange(each.container->is_reclaimed, true)) continue;
+    const std::string config = container_folder(*each.sandbox, each.container->status.id) + "/config.json";
+    co_await remove_files(each.sandbox, each.container, config);
+    each.container->memory.force(0);
+    count_files(*each.sandbox, *each.container);
+  }
 }
 
 rt::Task<Result<void>> RuncRuntime::remove_container(std::string id) {

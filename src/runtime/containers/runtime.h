@@ -66,6 +66,7 @@ class RuncRuntime final : public ContainerRuntime {
   void finish_post_start(const std::string& id) override;
   rt::Task<Result<void>> stop_container(std::string id, rt::Duration grace) override;
   rt::Task<Result<void>> remove_container(std::string id) override;
+  rt::Task<> reclaim() override;
   rt::Task<Result<void>> update_resources(std::string id, LinuxResources resources) override;
   rt::Task<Result<void>> update_sandbox_resources(std::string sandbox_id, LinuxResources resources) override;
   rt::Task<Result<void>> update_group(std::string cgroup, LinuxResources resources) override;
@@ -129,6 +130,8 @@ class RuncRuntime final : public ContainerRuntime {
   Error runc_error(const Error& error, const std::string& log_file) const;
   rt::Task<Result<void>> build_bundle(Sandbox sandbox, Container container, ContainerConfig config);
   static rt::Task<> forget(Sandbox sandbox, std::string id);
+  // Removes the OCI runtime's state, the root file system and `path`.
+  rt::Task<> remove_files(Sandbox sandbox, Container container, std::string path);
   rt::Task<> drop_container(Sandbox sandbox, Container container);
   rt::Task<> send_signal(Sandbox sandbox, Container container, int number);
   // False when it has not exited within the time.

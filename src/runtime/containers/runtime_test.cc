@@ -306,6 +306,31 @@ TEST_CASE("the state of a running pod moves from the disk to the memory director
   CHECK_FALSE((file_exists(disk) || file_exists(memory)));
 }
 
+TEST_CASE("an exited container gives up its files, and keeps its status and its log", "[root]") {
+  if (skip_without_runtime()) return;
+  TestNode node;
+  const auto pod = node.sandbox({});
+  const auto runs = node.start(pod.id, node.config("runs", sh("sleep 1000")));
+  const auto ended = node.script(pod.id, node.config("ends", sh("echo over; touch /file; exit 4"))).id;
+  SECTION("when the kubelet asks") {
+    run(node.loop, node.runtime->reclaim());
+  }
+  SECTION("when the run directory refuses a container") {
+    DiskGrant all(node.dir, Reserve::kStore, "the test");
+    all.force(INT64_MAX / 8);
+    CHECK(run(node.loop, node.runtime->create_container(pod.id, node.config("late", sh("true"))))
+              .error()
+              .is(Failure::kDiskFull));
+  }
+  CHECK(names_in(node.dir + "/containers") == std::vector{runs});
+  CHECK(names_in(node.dir + "/run/runc") == std::vector{runs});
+  node.make_runtime();
+  CHECK(node.status(ended).exit_code == 4);
+  CHECK(node.log("ends") == "stdout F over\n");
+  CHECK(run(node.loop, node.runtime->exec_sync(runs, {"/bin/true"}, 5s, kExecOutputMax))->exit_code == 0);
+  CHECK(run(node.loop, node.runtime->update_sandbox_resources(pod.id, {})).ok());
+}
+
 TEST_CASE("a pod whose supervisor dies is ended", "[root]") {
   if (skip_without_runtime()) return;
   TestNode node;

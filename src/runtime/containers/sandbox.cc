@@ -166,6 +166,7 @@ rt::Task<Result<SandboxStatus>> RuncRuntime::run_sandbox(SandboxConfig config) {
     if (!removed.ok())
       kLog.warn("cannot remove a failed sandbox completely", "sandbox", status.id, "error",
                 removed.error().message());
+    if (made.error().is(Failure::kDiskFull)) co_await reclaim();  // for the next attempt
     co_return std::move(made).error().wrap("run sandbox of " + status.pod_ns + "/" + status.pod_name);
   }
   co_return sandbox->status;
