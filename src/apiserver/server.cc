@@ -391,15 +391,13 @@ rt::Task<Result<void>> Server::put_in_place() {
   co_return co_await bootstrap(*registry_, bootstrap_options(), std::move(defaults));
 }
 
-// The other servers may choose a leader, or be gone, at this very moment: that passes.
+// The other servers may choose a leader, be gone, or write the same object at this very moment: that passes.
 rt::Task<Result<void>> Server::bootstrap_with_others() {
-  int conflicts_left = 10;  // with another server, or with a client that is served already
   for (bool said = false;;) {
     auto done = co_await put_in_place();
-    if (!done.ok() && done.error().is(Reason::kConflict) && conflicts_left-- > 0) continue;
     const bool passes = !done.ok() && !store_.current() &&
                         (done.error().is(Reason::kServiceUnavailable) || done.error().is(Reason::kTimeout));
-    if (!passes) co_return done;
+    if (!passes && (done.ok() || !done.error().is(Reason::kConflict))) co_return done;
     if (!std::exchange(said, true)) kLog.warn("waiting for the other servers", "why", done.error().message());
     co_await clock_.sleep_for(std::chrono::milliseconds(200));
   }
@@ -413,9 +411,8 @@ BootstrapOptions Server::bootstrap_options() {
   out.cron_jobs_in_utc = cron_jobs_in_utc_;
   // Once a start: whoever deletes the Service to make another one is not hindered.
   if (!in_place_ && options_.creates_dns_service) out.cluster_dns = options_.cluster_dns;
-  const auto servers =
-      endpoint_servers(options_.servers != nullptr ? options_.servers->list() : std::vector<ServerInfo>(),
-                       endpoint_text(options_.advertise_address, options_.port));
+  auto servers = options_.servers != nullptr ? options_.servers->list() : std::vector<ServerInfo>();
+  servers = endpoint_servers(std::move(servers), endpoint_text(options_.advertise_address, options_.port));
   out.unready = unready_addresses(
       servers, cacher_.get(api::resources::kEndpointSlices, api::Key("default", "kubernetes")));
   for (const auto& server : servers) {

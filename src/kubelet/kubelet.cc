@@ -140,13 +140,7 @@ class NodeKubelet : public Kubelet {
     });
     MK_CO_TRY(pod_resources_.start());
     if (!options_.cri_socket.empty()) MK_CO_TRY(cri_.start());
-    images_ = std::make_unique<ImageCollector>(context_, pods_, settings);
-    images_->start(group_);
-    context_.before_pull = [this] { return images_->before_pull(); };
-    context_.remove_unused_images = [this] { return images_->remove_unused(); };
-    EvictionManager::Hooks hooks{[this] { node_.want_status(); }, [this] { return images_->make_room(); }};
-    eviction_ = std::make_unique<EvictionManager>(context_, pods_, settings, std::move(hooks));
-    eviction_->start(group_);
+    start_reclaiming(settings);
     kLog.info("kubelet started", "node", options_.node_name, "port", server_.port());
     co_return ok();
   }
@@ -228,6 +222,16 @@ class NodeKubelet : public Kubelet {
     node_.offered_devices = [this] { return devices_.counts(); };
     node_.want_status();
     co_return ok();
+  }
+
+  void start_reclaiming(const KubeletSettings& settings) {
+    images_ = std::make_unique<ImageCollector>(context_, pods_, settings);
+    images_->start(group_);
+    context_.before_pull = [this] { return images_->before_pull(); };
+    context_.remove_unused_images = [this] { return images_->remove_unused(); };
+    EvictionManager::Hooks hooks{[this] { node_.want_status(); }, [this] { return images_->make_room(); }};
+    eviction_ = std::make_unique<EvictionManager>(context_, pods_, settings, std::move(hooks));
+    eviction_->start(group_);
   }
 
   rt::Task<> register_when_online() {

@@ -310,3 +310,23 @@ TEST_CASE("a pod's status says why its sandbox cannot be created") {
   CHECK(api::str(node.status_of("web"), "state.waiting.reason") == "ContainerCreating");
   CHECK(api::str(node.status_of("web"), "state.waiting.message") == "RuntimeClass \"vm\" not found");
 }
+
+TEST_CASE(
+    "a postStart hook that a restart of the kubelet interrupts runs again, and a finished one does not") {
+  PodsOnNode node;
+  const auto hooks = [&node] { return std::ranges::count(node.containers().calls, "exec a up"); };
+  node.containers().exec_start_time = 5s;
+  node.create(
+      "web",
+      R"({"containers":[{"name":"a","image":"img","lifecycle":{"postStart":{"exec":{"command":["up"]}}}}]})");
+  node.restart();
+  CHECK(!node.ready("web"));
+  CHECK(hooks() == 0);
+  node.advance(5s);
+  CHECK(node.ready("web"));
+  node.restart();
+  node.advance(5s);
+  CHECK(node.ready("web"));
+  CHECK(hooks() == 1);
+  CHECK(std::ranges::count(node.containers().calls, "start a") == 1);
+}

@@ -337,26 +337,6 @@ TEST_CASE("hooks run, and sidecars stop after the containers they serve") {
                                                             "stop sandbox"});
 }
 
-TEST_CASE(
-    "a postStart hook that a restart of the kubelet interrupts runs again, and a finished one does not") {
-  PodsOnNode node;
-  const auto hooks = [&node] { return std::ranges::count(node.containers().calls, "exec a up"); };
-  node.containers().exec_start_time = 5s;
-  node.create(
-      "web",
-      R"({"containers":[{"name":"a","image":"img","lifecycle":{"postStart":{"exec":{"command":["up"]}}}}]})");
-  node.restart();
-  CHECK(!node.ready("web"));
-  CHECK(hooks() == 0);
-  node.advance(5s);
-  CHECK(node.ready("web"));
-  node.restart();
-  node.advance(5s);
-  CHECK(node.ready("web"));
-  CHECK(hooks() == 1);
-  CHECK(std::ranges::count(node.containers().calls, "start a") == 1);
-}
-
 TEST_CASE("sidecars stop too when the pod has changed since its deletion") {
   PodsOnNode node;
   node.create("web", R"({"initContainers":[{"name":"s","image":"img","restartPolicy":"Always"}],
