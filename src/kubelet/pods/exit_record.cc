@@ -4,7 +4,6 @@
 
 #include "mk/base/files.h"
 #include "mk/host/fs.h"
-#include "view/pod_view.h"
 
 namespace mk::kubelet {
 

@@ -3,6 +3,7 @@
 #include <string>
 
 #include "view/owned.h"
+#include "view/pod_view.h"
 
 // The final status of a pod whose containers the node has removed. The API has it too, but a restore or the
 // node's saved state may show the pod as it was before its end, and the pod must not run again then.
