@@ -161,12 +161,10 @@ rt::Task<bool> EvictionManager::relieve(Breach breach) {
     breach.seen = still->seen;
   }
   auto pods = rank(co_await measure(signal), signal);
-  // A store that takes no write can neither record an eviction nor replace the pod, and the pod's files stay
-  // until it is recorded. So only a pod goes that may have filled the disk from the threshold on.
-  constexpr std::int64_t kStoreNeeds = 4 << 20;
-  const bool is_store_full = context_.options.on_server && resource_of(signal) == "ephemeral-storage" &&
-                             breach.seen.available < kStoreNeeds;
-  const std::int64_t least_usage = std::max(kStoreNeeds, breach.threshold.least.of(breach.seen.capacity));
+  // A store that takes no new object cannot replace an evicted pod. So only a pod goes that may have filled
+  // the disk from the threshold on.
+  const bool is_store_full = is_disk(signal) && co_await context_.pool.run(context_.options.is_store_full);
+  const std::int64_t least_usage = breach.threshold.least.of(breach.seen.capacity);
   for (const auto& use : pods) {
     if (is_critical(use.pod) || (is_store_full && use.usage < least_usage)) continue;
     auto grace = kHardGrace;
@@ -181,17 +179,15 @@ rt::Task<bool> EvictionManager::relieve(Breach breach) {
   co_return false;
 }
 
-// Containers that have ended first: then nobody needs their images.
+// Workers remove the containers of pods that have just ended, and then nobody needs their images.
 rt::Task<> EvictionManager::make_room() {
-  const auto heavy = [](const PodWorker* worker) { return worker->has_dead_weight(); };
-  auto workers = pods_.all_workers();
-  for (PodWorker* worker : workers)
-    if (heavy(worker)) worker->discard_containers();
+  const auto is_leaving = [](const PodWorker* worker) {
+    return worker->stopped() && !is_static(worker->pod());
+  };
   const auto until = context_.clock.mono() + kDiscardPatience;
-  while (std::any_of(workers.begin(), workers.end(), heavy) && context_.clock.mono() < until) {
+  while (std::ranges::any_of(pods_.workers(), is_leaving) && context_.clock.mono() < until)
     co_await context_.clock.sleep_for(kEndPoll);
-    workers = pods_.all_workers();
-  }
+  co_await context_.runtime.containers->reclaim();
   co_await hooks_.drop_images();
 }
 

@@ -265,7 +265,7 @@ TEST_CASE("the next pod is not evicted as soon as the volumes of the last one ar
   node.create("first", R"({"containers":[{"name":"a","image":"img"}]})");
   node.create("next", R"({"priority":1,"containers":[{"name":"a","image":"img"}]})");
   node.manager->start(node.group);
-  for (int i = 0; i < 100 && !node.pods->by_uid("uid-first")->unmounted(); ++i) node.advance(200ms);
+  for (int i = 0; i < 100 && node.pods->by_uid("uid-first") != nullptr; ++i) node.advance(200ms);
   for (int i = 0; i < 3; ++i) node.advance(200ms);
   CHECK(node.reason("first") == "Evicted");
   CHECK(node.phase("next") == "Running");
@@ -278,15 +278,28 @@ TEST_CASE("a disk that fills is emptied of what nobody needs before pods go") {
   node.containers().exits_at_once["b"] = 0;
   node.create("done", R"({"restartPolicy":"Never","containers":[{"name":"b","image":"img"}]})");
   REQUIRE(node.phase("done") == "Succeeded");
-  CHECK(node.pods->by_uid("uid-done")->has_dead_weight());
   node.create("web", R"({"containers":[{"name":"a","image":"img"}]})");
   node.begin();
   CHECK(node.rooms >= 1);
-  CHECK_FALSE(node.pods->by_uid("uid-done")->has_dead_weight());
+  const auto& calls = node.containers().calls;
+  CHECK(std::ranges::find(calls, "reclaim") < std::ranges::find(calls, "stop a"));
   CHECK(node.phase("done") == "Succeeded");
   CHECK(api::num(node.status_of("done"), "state.terminated.exitCode", -1) == 0);
   CHECK(node.reason("web") == "Evicted");
   CHECK(node.context.pressure.disk);
+}
+
+TEST_CASE("small pods stay for as long as the store could not replace them") {
+  ShortNode node(GENERATE("eviction-hard=nodefs.available<100%", "eviction-hard=nodefs.inodesFree<100%"));
+  const auto is_full = std::make_shared<std::atomic<bool>>(true);
+  node.options.is_store_full = [is_full] { return is_full->load(); };
+  node.create("web", R"({"containers":[{"name":"a","image":"img"}]})");
+  node.begin();
+  CHECK(node.context.pressure.disk);
+  CHECK(node.phase("web") == "Running");
+  *is_full = false;
+  for (int i = 0; i < 15; ++i) node.advance(1s);
+  CHECK(node.reason("web") == "Evicted");
 }
 
 TEST_CASE("a pod that passes the size limit of its emptyDir goes, without pressure") {

@@ -108,6 +108,7 @@ rt::Task<Result<std::string>> FakeRuntime::create_container(std::string sandbox_
     status.created_at = clock_.now();
     status.log_path = config.log_path;
     status.annotations = config.annotations;
+    status.awaits_post_start = config.has_post_start;
     pod.containers.push_back(status);
     configs[config.name] = std::move(config);
     co_return status.id;
@@ -128,6 +129,10 @@ rt::Task<Result<void>> FakeRuntime::start_container(std::string id) {
   else
     notify(status->pod_uid);
   co_return ok();
+}
+
+void FakeRuntime::finish_post_start(const std::string& id) {
+  if (ContainerStatus* status = container(id)) status->awaits_post_start = false;
 }
 
 rt::Task<Result<void>> FakeRuntime::stop_container(std::string id, rt::Duration grace) {
@@ -208,12 +213,13 @@ rt::Task<Result<rt::AsyncFd>> FakeRuntime::dial(std::string sandbox_id, int) {
   co_return unknown(sandbox_id);
 }
 
-void FakeImages::add(const std::string& name) {
+void FakeImages::add(const std::string& name, std::optional<rt::WallTime> stored_at) {
   ImageInfo info;
   info.id = "sha256:" + name;
   info.names = {name};
   info.command = {"/run"};
   info.size = 1000;
+  info.stored_at = stored_at;
   images_[name] = std::move(info);
 }
 
@@ -234,6 +240,7 @@ rt::Task<Result<ImageInfo>> FakeImages::pull(std::string reference, std::vector<
   while (pulled) co_await go_on.wait();
   if (in_registry.count(reference) == 0)
     co_return Error(Reason::kNotFound, "no such image in the registry: " + reference);
+  if (images_.size() >= capacity) co_return Error(Failure::kDiskFull, "the disk is full");
   add(reference);
   co_return images_[reference];
 }

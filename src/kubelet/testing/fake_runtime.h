@@ -48,8 +48,13 @@ class FakeRuntime : public ContainerRuntime {
   rt::Task<Result<void>> remove_sandbox(std::string sandbox_id) override;
   rt::Task<Result<std::string>> create_container(std::string sandbox_id, ContainerConfig config) override;
   rt::Task<Result<void>> start_container(std::string id) override;
+  void finish_post_start(const std::string& id) override;
   rt::Task<Result<void>> stop_container(std::string id, rt::Duration grace) override;
   rt::Task<Result<void>> remove_container(std::string id) override;
+  rt::Task<> reclaim() override {
+    calls.push_back("reclaim");
+    co_return;
+  }
   rt::Task<Result<void>> update_resources(std::string id, LinuxResources resources) override;
   rt::Task<Result<void>> update_sandbox_resources(std::string sandbox_id, LinuxResources resources) override;
   rt::Task<Result<void>> update_group(std::string cgroup, LinuxResources resources) override;
@@ -75,7 +80,8 @@ class FakeRuntime : public ContainerRuntime {
 
 class FakeImages : public ImageStore {
  public:
-  void add(const std::string& name);  // is on the node
+  void add(const std::string& name, std::optional<rt::WallTime> stored_at = {});  // is on the node
+  std::size_t capacity = SIZE_MAX;    // a pull beyond so many images finds the disk full
   std::set<std::string> in_registry;  // can be pulled
   int pulls = 0;
   std::optional<PullProgress> pulled;  // a pull waits as long as it is set, for go_on

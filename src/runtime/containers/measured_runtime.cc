@@ -58,12 +58,14 @@ class MeasuredRuntime : public ContainerRuntime {
   rt::Task<Result<void>> start_container(std::string id) override {
     return counted("start_container", runtime_->start_container(std::move(id)));
   }
+  void finish_post_start(const std::string& id) override { runtime_->finish_post_start(id); }
   rt::Task<Result<void>> stop_container(std::string id, rt::Duration grace) override {
     return counted("stop_container", runtime_->stop_container(std::move(id), grace));
   }
   rt::Task<Result<void>> remove_container(std::string id) override {
     return counted("remove_container", runtime_->remove_container(std::move(id)));
   }
+  rt::Task<> reclaim() override { return runtime_->reclaim(); }
   rt::Task<Result<void>> update_resources(std::string id, LinuxResources resources) override {
     return counted("update_container", runtime_->update_resources(std::move(id), std::move(resources)));
   }

@@ -28,6 +28,7 @@ struct ContainerRecord {
   bool tty = false, has_stdin = false;
   int stop_signal = 15;
   int pid = 0;
+  bool is_reclaimed = false;        // only its records are left
   rt::Event changed;                // its state
   MemoryCharge memory;              // for a large config.json, which is on a tmpfs
   std::shared_ptr<DiskGrant> room;  // for its files in the run directory
@@ -46,6 +47,7 @@ struct SandboxRecord {
   int supervisor = 0, pid_namespace = 0;
   bool networked = false;         // has an address of the pod network
   std::unique_ptr<PodLink> link;  // nullptr: its supervisor is gone or was stopped
+  rt::Event link_changed;
   std::map<std::string, std::shared_ptr<ContainerRecord>> containers;
   std::shared_ptr<DiskGrant> room;  // for its own files in the run directory
 };

@@ -16,6 +16,7 @@
 #include "mk/host/disk_use.h"
 #include "mk/rt/process.h"
 #include "mk/runtime/mount_points.h"
+#include "supervisor/protocol.h"
 
 namespace mk::runtime {
 namespace {
@@ -275,6 +276,7 @@ rt::Task<Result<std::string>> RuncRuntime::create_container(std::string sandbox_
   status.log_path = config.log_path;
   status.labels = config.labels;
   status.annotations = config.annotations;
+  status.awaits_post_start = config.has_post_start;
   container->cgroup = settings_.cgroups.path(sandbox->config.cgroup_parent, status.id);
   container->level = config.security.selinux.level;
   container->tty = config.tty;
@@ -292,20 +294,20 @@ rt::Task<Result<std::string>> RuncRuntime::create_container(std::string sandbox_
                                      config.log_path, flags, settings_.cgroups.oom_file(container->cgroup)};
   auto result = co_await build_bundle(sandbox, container, std::move(config));
   if (result.ok()) result = save(*sandbox, *container);
-  if (result.ok() && !sandbox->link)
-    result = Error(Reason::kServiceUnavailable, "the pod's supervisor is gone");
   if (result.ok()) {
-    auto answer = co_await sandbox->link->request(std::move(create));
-    if (!answer.ok()) {
+    auto answer = co_await ask(sandbox, std::move(create));
+    // A repeated request finds the container of the first one.
+    if (!answer.ok() && answer.error().message() != supervisor::kExists) {
       const bool asked = !answer.error().is(Reason::kServiceUnavailable);
       const std::string said = asked ? last_message(folder + "/runc.log") : "";
       result = said.empty() ? answer.error() : start_error(said);
-    } else if (!answer->results.empty() && status.state != ContainerState::kExited) {
+    } else if (answer.ok() && !answer->results.empty() && status.state != ContainerState::kExited) {
       container->pid = static_cast<int>(parse_int(answer->results[0]).value_or(0));
     }
   }
   if (!result.ok()) {
     co_await drop_container(sandbox, container);
+    if (result.error().is(Failure::kDiskFull)) co_await reclaim();  // for the next attempt
     co_return std::move(result).error().wrap("create container " + container->status.name);
   }
   container->memory.force(bytes);
@@ -318,13 +320,21 @@ rt::Task<Result<std::string>> RuncRuntime::create_container(std::string sandbox_
 rt::Task<Result<void>> RuncRuntime::start_container(std::string id) {
   const auto [sandbox, container] = find(id);
   if (!container) co_return no_container(id);
-  if (!sandbox->link) co_return Error(Reason::kServiceUnavailable, "the pod's supervisor is gone");
   std::vector<std::string> request = {"start", id};
-  auto answer = co_await sandbox->link->request(std::move(request));
+  auto answer = co_await ask(sandbox, std::move(request));
   if (!answer.ok())
     co_return runc_error(answer.error(), container_folder(*sandbox, id) + "/runc.log")
         .wrap("start container " + container->status.name);
   co_return ok();
+}
+
+void RuncRuntime::finish_post_start(const std::string& id) {
+  const auto [sandbox, container] = find(id);
+  if (!container) return;
+  container->status.awaits_post_start = false;
+  if (const auto saved = save(*sandbox, *container); !saved.ok())
+    kLog.warn("cannot record the end of a postStart hook, so a restart of mk will repeat it", "container", id,
+              "error", saved.error().message());
 }
 
 rt::Task<Result<void>> RuncRuntime::reopen_log(std::string id) {
@@ -333,7 +343,7 @@ rt::Task<Result<void>> RuncRuntime::reopen_log(std::string id) {
   if (!container->running() || !sandbox->link)
     co_return Error(Reason::kConflict, "container " + id + " is not running");
   std::vector<std::string> request = {"reopen", id};
-  auto answer = co_await sandbox->link->request(std::move(request));
+  auto answer = co_await ask(sandbox, std::move(request));
   if (!answer.ok()) co_return std::move(answer).error();
   co_return ok();
 }
@@ -347,22 +357,22 @@ rt::Task<bool> RuncRuntime::wait_exit(Container container, rt::Duration limit) {
   co_return true;
 }
 
+rt::Task<> RuncRuntime::send_signal(Sandbox sandbox, Container container, int number) {
+  std::vector<std::string> request = {"kill", container->status.id, std::to_string(number)};
+  const auto answer = co_await ask(sandbox, std::move(request));
+  // The supervisor does not know a container whose creation has failed since an earlier mk asked for it.
+  if (!answer.ok() && answer.error().is(Reason::kInternalError)) record_lost(*sandbox, *container);
+}
+
 rt::Task<Result<void>> RuncRuntime::stop_container(std::string id, rt::Duration grace) {
   const auto [sandbox, container] = find(id);
   if (!container || !container->running()) co_return ok();
-  const auto signal_it = [&](int number) -> std::vector<std::string> {
-    return {"kill", id, std::to_string(number)};
-  };
   bool gone = false;
   if (grace > rt::Duration::zero() && sandbox->link) {
-    auto request = signal_it(container->stop_signal);
-    (void)co_await sandbox->link->request(std::move(request));
+    co_await send_signal(sandbox, container, container->stop_signal);
     gone = co_await wait_exit(container, grace);
   }
-  if (!gone && sandbox->link) {
-    auto request = signal_it(SIGKILL);
-    (void)co_await sandbox->link->request(std::move(request));
-  }
+  if (!gone) co_await send_signal(sandbox, container, SIGKILL);
   // What of it lives in a shared pid namespace does not go with its main process.
   auto work = [cgroups = settings_.cgroups, group = container->cgroup] { cgroups.kill_all(group); };
   if (!gone || sandbox->config.share_processes || sandbox->config.host_pid)
@@ -374,18 +384,14 @@ rt::Task<Result<void>> RuncRuntime::stop_container(std::string id, rt::Duration 
 
 // Removes what there is of a container that does not run (any more).
 rt::Task<> RuncRuntime::forget(Sandbox sandbox, std::string id) {
-  if (!sandbox->link) co_return;
   std::vector<std::string> request = {"forget", std::move(id)};
-  (void)co_await sandbox->link->request(std::move(request));
+  (void)co_await ask(sandbox, std::move(request));
 }
 
-rt::Task<> RuncRuntime::drop_container(Sandbox sandbox, Container container) {
+rt::Task<> RuncRuntime::remove_files(Sandbox sandbox, Container container, std::string path) {
   const std::string id = container->status.id;
-  // First, as it ends a runc that is making the container right now; and last, when it runs no longer.
-  co_await forget(sandbox, id);
   auto work = [runc = runtime_of(*sandbox).value_or(""), root = settings_.options.run_dir + "/runc", id,
-               rootfs = rootfs_folder(id), folder = container_folder(*sandbox, id),
-               cgroups = settings_.cgroups, group = container->cgroup,
+               rootfs = rootfs_folder(id), path, cgroups = settings_.cgroups, group = container->cgroup,
                environment = runtime_environment()]() -> Result<void> {
     if (file_exists(root + "/" + id)) {
       cgroups.kill_all(group);
@@ -395,13 +401,35 @@ rt::Task<> RuncRuntime::drop_container(Sandbox sandbox, Container container) {
       MK_TRY(remove_tree(root + "/" + id));  // the runtime may have been removed, or may have failed
     }
     MK_TRY(remove_rootfs(rootfs));
-    return remove_tree(folder);
+    return remove_tree(path);
   };
   const auto removed = co_await pool_.run(std::move(work));
   if (!removed.ok())
     kLog.warn("cannot remove a container completely", "container", id, "error", removed.error().message());
+}
+
+rt::Task<> RuncRuntime::drop_container(Sandbox sandbox, Container container) {
+  const std::string id = container->status.id;
+  container->is_reclaimed = true;
+  // First, as it ends a runc that is making the container right now; and last, when it runs no longer.
+  co_await forget(sandbox, id);
+  co_await remove_files(sandbox, container, container_folder(*sandbox, id));
   co_await forget(sandbox, id);
   sandbox->containers.erase(id);
+}
+
+rt::Task<> RuncRuntime::reclaim() {
+  std::vector<Found> exited;
+  for (const auto& [sandbox_id, sandbox] : sandboxes_)
+    for (const auto& [id, container] : sandbox->containers)
+      if (container->status.state == ContainerState::kExited) exited.push_back({sandbox, container});
+  for (const Found& each : exited) {
+    if (std::exchange(each.container->is_reclaimed, true)) continue;
+    const std::string config = container_folder(*each.sandbox, each.container->status.id) + "/config.json";
+    co_await remove_files(each.sandbox, each.container, config);
+    each.container->memory.force(0);
+    count_files(*each.sandbox, *each.container);
+  }
 }
 
 rt::Task<Result<void>> RuncRuntime::remove_container(std::string id) {

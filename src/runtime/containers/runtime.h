@@ -63,8 +63,10 @@ class RuncRuntime final : public ContainerRuntime {
 
   rt::Task<Result<std::string>> create_container(std::string sandbox_id, ContainerConfig config) override;
   rt::Task<Result<void>> start_container(std::string id) override;
+  void finish_post_start(const std::string& id) override;
   rt::Task<Result<void>> stop_container(std::string id, rt::Duration grace) override;
   rt::Task<Result<void>> remove_container(std::string id) override;
+  rt::Task<> reclaim() override;
   rt::Task<Result<void>> update_resources(std::string id, LinuxResources resources) override;
   rt::Task<Result<void>> update_sandbox_resources(std::string sandbox_id, LinuxResources resources) override;
   rt::Task<Result<void>> update_group(std::string cgroup, LinuxResources resources) override;
@@ -90,10 +92,18 @@ class RuncRuntime final : public ContainerRuntime {
   // adopt.cc
   rt::Task<> adopt(std::string folder);
   bool is_connected(const SandboxRecord& sandbox) const;
-  Result<void> connect(const Sandbox& sandbox);
+  void sweep_rootfs();
+
+  // supervision.cc
+  // Ends when the supervisor has told the states of all containers, or has turned out to be dead.
+  rt::Task<> connect(Sandbox sandbox);
+  rt::Task<> reconnect(Sandbox sandbox);
+  rt::Task<> forget_exited(Sandbox sandbox);
+  // Repeats the request on the next connection if one closes. kServiceUnavailable: the supervisor is gone.
+  static rt::Task<Result<PodLink::Answer>> ask(Sandbox sandbox, std::vector<std::string> request);
   void on_event(const Sandbox& sandbox, const std::vector<std::string>& fields);
   rt::Task<> supervisor_lost(Sandbox sandbox);
-  void sweep_rootfs();
+  void record_lost(const SandboxRecord& sandbox, ContainerRecord& container) const;
 
   // sandbox.cc
   rt::Task<Result<void>> make_sandbox(Sandbox sandbox);
@@ -120,7 +130,10 @@ class RuncRuntime final : public ContainerRuntime {
   Error runc_error(const Error& error, const std::string& log_file) const;
   rt::Task<Result<void>> build_bundle(Sandbox sandbox, Container container, ContainerConfig config);
   static rt::Task<> forget(Sandbox sandbox, std::string id);
+  // Removes the OCI runtime's state, the root file system and `path`.
+  rt::Task<> remove_files(Sandbox sandbox, Container container, std::string path);
   rt::Task<> drop_container(Sandbox sandbox, Container container);
+  rt::Task<> send_signal(Sandbox sandbox, Container container, int number);
   // False when it has not exited within the time.
   rt::Task<bool> wait_exit(Container container, rt::Duration limit);
 

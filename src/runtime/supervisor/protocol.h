@@ -9,6 +9,7 @@
 //          -> ok <pid>; on err runc's log is in containers/<id>/runc.log
 //   start <id>                      -> ok; it follows the flag r too, which earlier supervisors ignore
 //   kill <id> <signal>              -> ok, also when it has exited
+//          both wait for a call of the runtime that creates or starts the container, and may be repeated
 //   exec <id> <name> <process.json> <console socket or "">   with three descriptors for its stdio
 //          -> ok <pid>; later "exec-exit <code> <signal>" on the same connection, whose end kills the program
 //   reopen <id>                     -> ok; its log was moved away, a new one begins
@@ -35,6 +36,7 @@ constexpr unsigned kMessageMax = 8192;
 constexpr int kFieldsMax = 16;
 constexpr int kDescriptorsMax = 3;
 constexpr const char* kSocketName = "s";
+constexpr const char* kExists = "exists";      // the refusal of "create" for a known id
 constexpr int kRuntimeDescriptor = 8;          // the supervisor keeps the pod's OCI runtime open there
 constexpr const char* kTrialOutput = "trial";  // the line that the trial container prints
 constexpr int kUsersDescriptor = 9;  // the supervisor has the pod's user namespace open there, if it has one
