@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "mk/api/mirror.h"
+#include "mk/api/places.h"
 #include "mk/api/volume_matching.h"
 
 namespace mk::api::volume {
@@ -66,10 +67,16 @@ Object with_base(const Object& volume, std::string_view folder) {
   const std::string_view path = spec.local() ? spec.local().path() : spec.host_path().path();
   const std::string base(volume.annotation(kLocalPathFolder));
   const std::size_t end = !base.empty() && path.starts_with(base + "/") ? base.size() : path.rfind('/');
+  // The name of an adopted directory is not unique.
+  const std::string name =
+      places::is_adopted(volume)
+          ? fmt::format("{}_{}_{}", volume.name(), spec.claim_ref().ns(), spec.claim_ref().name())
+                .substr(0, 255)
+          : std::string(path.substr(end + 1));
   Draft<corev1::PersistentVolume> out(volume);
   if (!base.empty()) out.metadata().annotations()[kLocalPathFolder].set(folder);
   (spec.local() ? out.spec().local().path() : out.spec().host_path().path())
-      .set(fmt::format("{}/{}", folder, path.substr(end + 1)));
+      .set(fmt::format("{}/{}", folder, name));
   return out.finish();
 }
 
