@@ -11,6 +11,7 @@
 #include "mk/api/views/storagev1.h"
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
+#include "mk/volumes/location.h"
 
 namespace mk::backup {
 
@@ -29,6 +30,13 @@ rt::Task<Result<api::Object>> restored_on(const Run& run, api::Object volume, ap
     MK_CO_ASSIGN(const api::Object storage_class, co_await run.find(kClasses, api::Key("", name)));
     is_trusted =
         storage_class && is_base(api::storagev1::StorageClass(storage_class).parameters()["nodePath"]);
+    if (!is_trusted) {
+      using namespace volumes::localpath;
+      MK_CO_ASSIGN(const api::Object config,
+                   co_await run.find(api::resources::kConfigMaps, api::Key("kube-system", kConfigName)));
+      is_trusted = std::ranges::any_of(
+          configured_paths(config, name, node.name()).value_or(std::vector<std::string>()), is_base);
+    }
   }
   co_return volumes::placed_on(is_trusted ? volume : with_base(volume, own), node);
 }

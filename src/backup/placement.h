@@ -9,8 +9,8 @@
 // Gives volumes a node, and ends the pods that are in the way.
 namespace mk::backup {
 
-// placed_on() with a base directory that `node` may use: the nodePath of its class, or else the node's own
-// folder. Any other was chosen by the volume's former node.
+// placed_on() with a base directory that `node` may use: the nodePath of its class, a path of
+// local-path-config, or else the node's own folder. Any other was chosen by the volume's former node.
 rt::Task<Result<api::Object>> restored_on(const Run& run, api::Object volume, api::Object node);
 
 // The node for the data of machines that are gone: this server's, or else the first that is Ready.

@@ -128,7 +128,7 @@ Result<void> compare_etcd_members(MigrationPlan& plan) {
   return ok();
 }
 
-// mk creates the volumes of a class without nodePath where a setting says, not where the ConfigMap does.
+// The setting also places the volumes that are moved to this node, or restored on it.
 void plan_local_path(MigrationPlan& plan) {
   Migration& to_do = plan.to_do;
   if (plan.cluster.local_path_config.is_null()) return;
@@ -144,8 +144,7 @@ void plan_local_path(MigrationPlan& plan) {
   plan.cluster.remarks.notes.push_back(
       "ConfigMap kube-system/local-path-config: mk runs none of its scripts. New volumes of this node go "
       "to " +
-      (path.empty() ? to_do.options.paths().local_volumes() : path) +
-      "; each node has its own default-local-storage-path");
+      (path.empty() ? to_do.options.paths().local_volumes() : path));
 }
 
 // k3s chooses its default ranges by the family of the node's address, so its settings need not name them.

@@ -1,12 +1,9 @@
 #include "storage.h"
 
 #include <fmt/core.h>
-#include <mntent.h>
 #include <sys/sysmacros.h>
 
 #include <array>
-#include <cstdio>
-#include <memory>
 
 #include "mk/api/mirror.h"
 #include "mk/base/files.h"
@@ -16,34 +13,8 @@
 #include "mk/base/sys_error.h"
 
 namespace mk::mirror {
-namespace {
 
-struct MountEntry {
-  std::string point, type;
-  bool ignores_flushes = false;
-};
-
-bool is_at_or_below(const std::string& path, const std::string& point) {
-  return point == "/" || (point.starts_with('/') && (path + "/").starts_with(point + "/"));
-}
-
-// The innermost entry above the path in a table with the format of fstab(5). Mount points are not resolved,
-// because another one may hang.
-MountEntry entry_above(const std::string& path, const std::string& table) {
-  std::string text = read_file(table).value_or("") + "\n";
-  const std::unique_ptr<FILE, int (*)(FILE*)> stream(::fmemopen(text.data(), text.size(), "r"), std::fclose);
-  MountEntry out;
-  std::array<char, 8192> line{};
-  for (mntent entry{}; stream && ::getmntent_r(stream.get(), &entry, line.data(), line.size()) != nullptr;) {
-    std::string point = entry.mnt_dir;
-    while (point.size() > 1 && point.back() == '/') point.pop_back();
-    if (is_at_or_below(path, point) && point.size() >= out.point.size())
-      out = {point, entry.mnt_type, ::hasmntopt(&entry, "nobarrier") != nullptr};
-  }
-  return out;
-}
-
-}  // namespace
+using volumes::entry_above;
 
 Storage::Storage(std::string directory, const std::string& state_directory, Tables tables)
     : directory_(std::move(directory)),
@@ -51,16 +22,8 @@ Storage::Storage(std::string directory, const std::string& state_directory, Tabl
       tables_(std::move(tables)) {}
 
 Result<void> Storage::check_mounted() const {
-  const std::string path = real_path(directory_), present = entry_above(path, tables_.mounted).point;
-  for (const auto& [point, cure] :
-       {std::pair(entry_above(path, tables_.configured).point, "remove it from " + tables_.configured),
-        std::pair(read_file(remembered_file_).value_or(""), "delete " + remembered_file_)})
-    if (point.size() > present.size() && is_at_or_below(path, point))
-      return Error(
-          Reason::kServiceUnavailable,
-          fmt::format("the disk of its volumes is not mounted at {}; mount it, or {} if it is gone for good",
-                      point, cure));
-  return ok();
+  return volumes::check_disk_mounted(directory_, tables_, read_file(remembered_file_).value_or(""),
+                                     "delete " + remembered_file_);
 }
 
 void Storage::remember_mount() const {
@@ -69,7 +32,7 @@ void Storage::remember_mount() const {
 }
 
 Result<void> Storage::check_file_system() const {
-  const MountEntry mount = entry_above(real_path(directory_), tables_.mounted);
+  const volumes::DiskEntry mount = entry_above(real_path(directory_), tables_.mounted);
   if (mount.type != "ext4" && mount.type != "xfs" && mount.type != "btrfs")
     return Error(
         Reason::kInvalid,

@@ -5,15 +5,14 @@
 
 #include "mk/base/result.h"
 #include "mk/base/unique_fd.h"
+#include "mk/volumes/disks.h"
 
 // The disk and the file system that hold a node's copies. Everything blocks.
 namespace mk::mirror {
 
 class Storage {
  public:
-  struct Tables {
-    std::string mounted = "/proc/self/mounts", configured = "/etc/fstab";
-  };
+  using Tables = volumes::MountTables;
   // The directory need not exist.
   Storage(std::string directory, const std::string& state_directory, Tables tables);
 

@@ -1,7 +1,9 @@
 #include "mk/volumes/local_path.h"
 
 #include <fmt/format.h>
+#include <algorithm>
 
+#include "mk/api/any_object.h"
 #include "mk/api/editors/storagev1.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/strings.h"
@@ -56,22 +58,33 @@ Result<void> set_source(api::Editor<corev1::PersistentVolume> volume, const Obje
   return ok();
 }
 
-// The directory below which a class with parameters keeps its volumes on this node.
+// The directory for a class without nodePath. The path that k3s lists by itself is no choice of the owner.
+Result<std::string> default_directory(const Object& storage_class, const Object& node, const Object& config,
+                                      const std::vector<Object>& classes) {
+  MK_ASSIGN(auto listed, configured_paths(config, storage_class.name(), node.name()));
+  const auto folder = node.annotation(kLocalPathFolder);
+  const std::string own = "/" + clean_path(folder).value_or("");
+  std::erase(listed, "/var/lib/rancher/k3s/storage");
+  for (const Object& each : classes)
+    std::erase(listed, "/" + clean_path(storagev1::StorageClass(each).parameters()["nodePath"]).value_or(""));
+  if (!listed.empty() && std::ranges::count(listed, own) == 0) return listed.front();
+  return folder.starts_with('/') && own != "/" ? own : std::string(folder);
+}
+
+// The directory below which a class with nodePath keeps its volumes on this node.
 Result<std::string> base_directory(const Object& storage_class, const Object& node, const Object& config) {
   const auto elsewhere = [&node](const std::string& why) {
     return Error(Reason::kServiceUnavailable, fmt::format("node \"{}\" {}", node.name(), why));
   };
-  const auto folder = node.annotation(kLocalPathFolder),
-             wanted = storagev1::StorageClass(storage_class).parameters()["nodePath"];
-  const std::string own = "/" + clean_path(folder).value_or("");
-  if (wanted.empty()) return folder.starts_with('/') && own != "/" ? own : std::string(folder);
+  const auto wanted = storagev1::StorageClass(storage_class).parameters()["nodePath"];
+  const std::string own = "/" + clean_path(node.annotation(kLocalPathFolder)).value_or("");
   const auto clean = clean_path(wanted);
   if (!wanted.starts_with('/') || !clean.ok())
     return never(fmt::format("nodePath \"{}\" must be an absolute path below / without \"..\"", wanted));
   const std::string path = "/" + *clean;
   if (path == own) return path;
-  MK_ASSIGN(const bool listed, is_configured(config, storage_class.name(), node.name(), path));
-  if (listed) return path;
+  MK_ASSIGN(const auto listed, configured_paths(config, storage_class.name(), node.name()));
+  if (std::ranges::count(listed, path) > 0) return path;
   return elsewhere(
       fmt::format("does not have the nodePath {}; add it to nodePathMap in the ConfigMap kube-system/{}",
                   path, kConfigName));
@@ -111,6 +124,11 @@ std::string volume_name(const Object& claim) {
   return "pvc-" + std::string(claim.uid());
 }
 
+bool is_of_earlier_namespace(const Object& volume, const Object& space) {
+  if (const auto uid = volume.find_annotation(kNamespaceUid)) return *uid != space.uid();
+  return api::metadata_of(volume).creation_timestamp() < api::metadata_of(space).creation_timestamp();
+}
+
 Result<void> check_plain_claim(const Object& claim) {
   for (const auto mode : corev1::PersistentVolumeClaim(claim).spec().access_modes()) {
     if (mode != corev1::PersistentVolumeAccessMode::kReadWriteOnce &&
@@ -148,7 +166,7 @@ void fit_to_claim(api::Editor<corev1::PersistentVolume> volume, const Object& cl
 }
 
 Result<Object> plan_volume(const Object& claim, const Object& storage_class, const Object& node,
-                           const Object& config) {
+                           const Object& config, const std::vector<Object>& classes) {
   MK_TRY(check_claim(claim, storage_class));
   std::string folder(node.annotation(kLocalPathFolder));
   if (folder.empty())
@@ -166,11 +184,11 @@ Result<Object> plan_volume(const Object& claim, const Object& storage_class, con
     metadata.annotations()[kLocalPathQuota].set("true");
   auto directory = directory_of(claim, storage_class);
   if (!directory.ok()) return std::move(directory).error().wrap("pathPattern");
-  if (const auto parameters = storagev1::StorageClass(storage_class).parameters();
-      parameters.size() > (parameters.contains(kRetentionParameter) ? 1U : 0U)) {
-    MK_ASSIGN(folder, base_directory(storage_class, node, config));
+  const auto parameters = storagev1::StorageClass(storage_class).parameters();
+  MK_ASSIGN(folder, parameters["nodePath"].empty() ? default_directory(storage_class, node, config, classes)
+                                                   : base_directory(storage_class, node, config));
+  if (parameters.size() > (parameters.contains(kRetentionParameter) ? 1U : 0U))
     metadata.annotations()[kLocalPathFolder].set(folder);
-  }
 
   MK_TRY(set_source(volume, claim, storage_class, folder + "/" + *directory));
   fit_to_claim(volume, claim, storage_class);

@@ -185,3 +185,28 @@ TEST_CASE("a class passes trashRetention on to its volumes, and no pathPattern n
   CHECK(volumes::mirrored::plan_volume(object(kClaim), with("trashRetention: '0'"), "a")
             .annotation("mk.io/trash-retention") == "0");
 }
+
+TEST_CASE("a class without nodePath follows local-path-config") {
+  const auto config = [](const std::string& paths) {
+    return R"({"nodePathMap": [{"node": "DEFAULT_PATH_FOR_NON_LISTED_NODES", "paths": [)" + paths + "]}]}";
+  };
+  CHECK(planned_path({}, config(R"("/mnt/ssd/")")) == "/mnt/ssd/pvc-u1_default_data");
+  for (const char* paths : {"", R"("/mnt/ssd", "/data/storage")", R"("/var/lib/rancher/k3s/storage")"})
+    CHECK(planned_path({}, config(paths)) == "/data/storage/pvc-u1_default_data");
+  const api::Object map(api::Json(
+      api::JsonObject{{"data", api::JsonObject{{"config.json", config(R"("/mnt/hdd", "/mnt/ssd")")}}}}));
+  CHECK(localpath::plan_volume(object(kClaim), class_with({}), object(kNode), map,
+                               {class_with({{"nodePath", "/mnt/hdd"}})})
+            ->text_at("spec.local.path") == "/mnt/ssd/pvc-u1_default_data");
+}
+
+TEST_CASE("a retained volume belongs to the namespace for which it was made") {
+  const api::Object space = object("{metadata: {uid: new, creationTimestamp: '2027-01-02T00:00:00Z'}}");
+  const auto is_foreign = [&space](const std::string& metadata) {
+    return localpath::is_of_earlier_namespace(object("{metadata: {" + metadata + "}}"), space);
+  };
+  CHECK(is_foreign("annotations: {mk.io/namespace-uid: old}"));
+  CHECK_FALSE(is_foreign("annotations: {mk.io/namespace-uid: new}"));
+  CHECK(is_foreign("creationTimestamp: '2027-01-01T00:00:00Z'"));
+  CHECK_FALSE(is_foreign("creationTimestamp: '2027-01-02T00:00:00Z'"));
+}

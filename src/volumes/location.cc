@@ -101,10 +101,11 @@ Result<std::string> directory_of(const Object& claim, const Object& storage_clas
   return clean_path(path);
 }
 
-Result<bool> is_configured(const Object& config, std::string_view storage_class, std::string_view node,
-                           const std::string& path) {
+Result<std::vector<std::string>> configured_paths(const Object& config, std::string_view storage_class,
+                                                  std::string_view node) {
   const auto data = api::corev1::ConfigMap(config).data();
-  if (!data.contains("config.json")) return false;
+  std::vector<std::string> out;
+  if (!data.contains("config.json")) return out;
   const auto json = api::parse_json(data["config.json"], charged_data());
   if (!json.ok())
     return Error(Reason::kInvalid, fmt::format("config.json of the ConfigMap kube-system/{}: {}", kConfigName,
@@ -119,8 +120,9 @@ Result<bool> is_configured(const Object& config, std::string_view storage_class,
     if (name == node || (name == "DEFAULT_PATH_FOR_NON_LISTED_NODES" && !chosen)) chosen = entry;
   }
   for (const auto listed : api::List<std::string_view>(chosen["paths"]))
-    if (listed.starts_with('/') && "/" + clean_path(listed).value_or("") == path) return true;
-  return false;
+    if (const auto clean = clean_path(listed); listed.starts_with('/') && clean.ok())
+      out.push_back("/" + *clean);
+  return out;
 }
 
 bool paths_overlap(std::string_view one, std::string_view other) {

@@ -6,6 +6,7 @@
 
 #include "mk/api/any_object.h"
 #include "mk/api/mirror.h"
+#include "mk/api/places.h"
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_hold.h"
 #include "mk/api/volume_matching.h"
@@ -41,6 +42,7 @@ Result<api::Object> placed_on(const api::Object& volume, const api::Object& node
       draft.metadata().labels()[kBackupNode].set(node.name());
       require_hosts(draft.spec().node_affinity(), hosts);
     });
+  if (api::places::is_adopted(volume) && data_node(volume) == node.name()) return volume;
   if (node.annotation(kLocalPathFolder).empty())
     return Error(Reason::kServiceUnavailable,
                  fmt::format("node {} keeps no local-path volumes", node.name()));

@@ -12,6 +12,7 @@
 #include "mk/api/pods.h"
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
+#include "mk/base/strings.h"
 #include "mk/rt/clock.h"
 #include "mk/volumes/local_path.h"
 #include "mk/volumes/placement.h"
@@ -76,6 +77,24 @@ CopyChoice compare_nodes(const Trashed& chosen, const std::vector<Trashed>& all,
   copies.reserve(by_node.size());
   for (auto& [node, copy] : by_node) copies.push_back(std::move(copy));
   return choose_copy(copies);
+}
+
+// Either of two entries may be the one with the data, as after a controller has created an empty claim.
+Result<void> check_single(const Trashed& chosen, const std::vector<Trashed>& asked) {
+  constexpr std::size_t kShownMax = 10;
+  std::vector<std::string> shown;
+  for (const auto& [node, entry] : asked) {
+    const bool is_replica = entry.is_image && entry.volume == chosen.entry.volume && node != chosen.node;
+    if (entry.claim == chosen.entry.claim && !is_replica && shown.size() < kShownMax)
+      shown.push_back(fmt::format("--id {} has {} KiB, and was {} at {}", entry.id, entry.bytes >> 10,
+                                  entry.reason == TrashReason::kDeleted ? "deleted" : "replaced",
+                                  rt::format_time(rt::parse_time(entry.time).value_or(rt::WallTime()))));
+  }
+  if (shown.size() < 2) return ok();
+  return Error(Reason::kConflict,
+               fmt::format("the trash has several entries of claim {}/{}: {}. Choose one, or "
+                           "delete the others with `mk volume purge ID`",
+                           chosen.entry.ns, chosen.entry.claim, join(shown, "; ")));
 }
 
 }  // namespace
@@ -200,11 +219,13 @@ Result<std::vector<Trashed>> choose_trashed(const OperationSpec& spec, std::vect
       notes.push_back(fmt::format(
           "claim {}/{} is left out, and the trash has an outdated replica of it, which --id {} selects",
           each.entry.ns, each.entry.claim, each.entry.id));
-  std::vector<Trashed> out;
+  std::vector<Trashed> out, asked;
+  std::ranges::copy_if(all, std::back_inserter(asked), is_asked);
   for (const auto& [claim, chosen] : by_claim) {
     if (const CopyChoice choice = compare_nodes(chosen, all, has_id); choice.is_open)
       return Error(Reason::kConflict, fmt::format("several nodes have data of claim {}/{}: {}",
                                                   chosen.entry.ns, claim, choice.shown));
+    MK_TRY(check_single(chosen, asked));
     if (chosen.entry.is_outdated || chosen.entry.reason == TrashReason::kMoved)
       notes.push_back("the entry " + chosen.entry.id +
                       " may lack writes that the volume got on another node");

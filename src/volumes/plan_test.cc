@@ -30,7 +30,7 @@ TEST_CASE("an undelete takes the entries of the last event") {
   SECTION("volumes that were replaced together return together") {
     all.push_back(trashed("5", "data", "12:00", TrashReason::kReplaced, "restore-1"));
     all.push_back(trashed("6", "wal", "13:00", TrashReason::kReplaced, "restore-1"));
-    CHECK(chosen_ids({.ns = "shop", .claim = "data", .in_place = true}, all) == "56");
+    CHECK(chosen_ids({.in_place = true, .trash_entry = "5"}, all) == "56");
     CHECK(chosen_ids({.ns = "shop", .in_place = true}, all) == "23");
   }
   SECTION("a repeated command takes neither what it has replaced nor an older entry") {
@@ -39,6 +39,14 @@ TEST_CASE("an undelete takes the entries of the last event") {
     CHECK(chosen_ids({.ns = "shop", .claim = "data", .in_place = true}, all, earlier).empty());
     CHECK(chosen_ids({.ns = "shop"}, all, earlier) == "3");
     CHECK(chosen_ids({.ns = "shop"}, {all[0]}, earlier).empty());
+  }
+  SECTION("the owner chooses between two entries of a claim") {
+    all.emplace_back(trashed("5", "data", "10:05")).entry.bytes = 4096;
+    std::vector<std::string> notes;
+    for (const char* claim : {"data", ""})
+      CHECK_THAT(choose_trashed({.ns = "shop", .claim = claim}, all, {}, notes).error().message(),
+                 Catch::Contains("--id 5 has 4 KiB") && Catch::Contains("--id 2 has 0 KiB"));
+    CHECK(chosen_ids({.trash_entry = "2"}, all) == "2");
   }
   SECTION("a namespace returns without ephemeral claims") {
     all.emplace_back(trashed("5", "db-0-tmp", "12:00")).entry.claim_object =

@@ -424,6 +424,7 @@ controllers:
     - {apiGroups: [""], resources: [nodes], verbs: [get, list, watch]}
     - {apiGroups: [storage.k8s.io], resources: [storageclasses], verbs: [create, delete, get, list, watch]}
     - {apiGroups: [storage.k8s.io], resources: [storageclasses], resourceNames: [local-path], verbs: [update]}
+    - {apiGroups: [""], resources: [namespaces], verbs: [get]}
     - {apiGroups: [""], resources: [configmaps], resourceNames: [local-path-config], verbs: [get]}
     - {apiGroups: ["", events.k8s.io], resources: [events], verbs: [create, patch, update]}
   mirror-controller:

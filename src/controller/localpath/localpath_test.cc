@@ -141,6 +141,7 @@ TEST_CASE("an ephemeral volume gets its claim once a foreign claim of that name 
 
 TEST_CASE("a claim waits while another volume has its path") {
   World world;
+  world.put(kNamespaces, "{metadata: {name: default}}");
   world.put(kNodes, kNode);
   world.server.put(kClasses, class_with({{"pathPattern", "{{ .PVC.Namespace }}/{{ .PVC.Name }}/"}}).json());
   world.put(kVolumes,
@@ -154,6 +155,30 @@ TEST_CASE("a claim waits while another volume has its path") {
   world.settle(16s);
   REQUIRE(volume(world));
   CHECK(volume(world).annotation(kLocalPathFolder) == "/data/storage");
+}
+
+TEST_CASE("a claim gets a retained volume only in the namespace for which that was made") {
+  const std::string owner = GENERATE("present", "earlier");
+  World world;
+  world.put(kNamespaces, "{metadata: {name: default, uid: present}}");
+  world.put(kNodes, kNode);
+  world.server.put(kClasses, class_with({{"pathPattern", "{{ .PVC.Namespace }}/{{ .PVC.Name }}/"}}).json());
+  world.put(
+      kVolumes,
+      "{metadata: {name: former, labels: {mk.io/local-path-node: n1}, annotations: {mk.io/namespace-uid: " +
+          owner +
+          ", pv.kubernetes.io/provisioned-by: rancher.io/local-path}}, spec: {local: {path: "
+          "/data/storage/default/data}, "
+          "persistentVolumeReclaimPolicy: Retain, storageClassName: local-path, accessModes: "
+          "[ReadWriteOnce], "
+          "capacity: {storage: 1Gi}, claimRef: {namespace: default, name: data, uid: u0}}, status: {phase: "
+          "Released}}");
+  world.put(kClaims, kClaim);
+  select(world, "n1");
+  if (owner == "present")
+    CHECK(claim(world).text_at("spec.volumeName") == "former");
+  else
+    CHECK(volume(world).text_at("spec.local.path") == "/data/storage/pvc-u1");
 }
 
 TEST_CASE("a local-path claim takes a larger size") {

@@ -9,6 +9,7 @@
 #include "kit/objects.h"
 #include "mk/api/editors/storagev1.h"
 #include "mk/api/node_ready.h"
+#include "mk/api/places.h"
 #include "mk/api/resource.h"
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_hold.h"
@@ -61,6 +62,9 @@ LocalPathProvisioner::LocalPathProvisioner(Context& context_)
           keys.push_back(volume.key());
         return keys;
       })) {
+  for (const api::Gvr& each : api::places::Site::sources())
+    if (!each.group.empty() || each.resource == "replicationcontrollers")
+      workloads_[each.resource] = &cache(each);
   context().informers.indexed(kVolumes, kVolumesByNode, node_of_volume);
   context().informers.indexed(api::resources::kPods, kByNode, node_index);
 }
@@ -135,19 +139,30 @@ rt::Task<Result<void>> LocalPathProvisioner::provision(Object claim) {
     co_return ok();  // the binder's turn
   const auto node = nodes_.get(api::Key("", node_name));
   if (!node) co_return co_await choose_again(claim, "node \"" + node_name + "\" not found");
-  Object config;
-  if (!storagev1::StorageClass(storage_class).parameters()["nodePath"].empty()) {
-    auto found = co_await client().get(api::resources::kConfigMaps,
-                                       api::Key("kube-system", volumes::localpath::kConfigName));
-    if (!found.ok() && !found.error().is(Reason::kNotFound)) co_return std::move(found).error();
-    config = found.value_or(Object());
-  }
-  auto planned = volumes::localpath::plan_volume(claim, storage_class, node, config);
+  const auto config = co_await client().get(api::resources::kConfigMaps,
+                                            api::Key("kube-system", volumes::localpath::kConfigName));
+  if (!config.ok() && !config.error().is(Reason::kNotFound)) co_return config.error();
+  auto planned = volumes::localpath::plan_volume(claim, storage_class, node, config.value_or(Object()),
+                                                 std::vector<Object>(classes_.all()));
   if (planned.ok() && !storagev1::StorageClass(storage_class).parameters()["pathPattern"].empty()) {
-    const Object wanted(*planned);
+    MK_CO_ASSIGN(const Object space,
+                 co_await client().get(api::resources::kNamespaces, api::Key("", std::string(claim.ns()))));
+    Object wanted = api::edited(corev1::PersistentVolume(*planned), [&space](auto& draft) {
+      draft.metadata().annotations()[volumes::localpath::kNamespaceUid].set(space.uid());
+    });
     const std::vector<Object> others = volumes_.by_index(kVolumesByNode, node_name);
-    for (const Object& other : others)
-      if (is_predecessor(other, wanted, claim)) co_return co_await reuse(other, claim);
+    std::vector<Object> foreign;
+    for (const Object& other : others) {
+      if (!is_predecessor(other, wanted, claim)) continue;
+      if (refers_to(other, claim) || !volumes::localpath::is_of_earlier_namespace(other, space))
+        co_return co_await reuse(other, claim);
+      event(claim, "Normal", "Provisioning",
+            fmt::format("the retained volume {} belongs to an earlier namespace of this name, so the claim "
+                        "gets a new directory",
+                        other.name()));
+      foreign.push_back(other);
+    }
+    planned = wanted = volumes::without_overlap(wanted, foreign);
     for (const Object& other : others)
       if (other.name() != wanted.name() &&
           volumes::localpath::paths_overlap(volumes::directory_of(wanted), volumes::directory_of(other)))
@@ -194,6 +209,18 @@ rt::Task<Result<void>> LocalPathProvisioner::retain(Object volume, bool sets_asi
   co_return ok();
 }
 
+std::string LocalPathProvisioner::other_user_of(const Object& volume, const Object& node) {
+  using namespace api::places;
+  if (is_adopted(volume)) return "";  // Its directory stays.
+  Site::Lists lists{{"pods", pods_.by_index(kByNode, std::string(node.name()))}};
+  const std::string own = normal_path(volumes::directory_of(volume));
+  if (std::ranges::any_of(recorded_paths(node), [&own](const auto& path) { return lies_within(path, own); }))
+    for (const auto& [resource, informer] : workloads_)
+      lists[resource] = std::vector<Object>(informer->all());
+  return volumes::other_user_of(volume, node, std::vector<Object>(volumes_.all()),
+                                Site(std::move(lists)).host_path_users(node));
+}
+
 rt::Task<Result<void>> LocalPathProvisioner::reclaim(Object volume) {
   const corev1::PersistentVolume view(volume);
   const bool released = view.status().phase() == corev1::PersistentVolumePhase::kReleased;
@@ -205,11 +232,7 @@ rt::Task<Result<void>> LocalPathProvisioner::reclaim(Object volume) {
   // unreachable node has the only copy.
   if (released && deletes && holder && !api::is_ready_node(holder)) co_return co_await retain(volume, true);
   // The trash would take the files of a volume, a hostPath or a server that lie within this volume.
-  if (const std::string other =
-          released && deletes && holder
-              ? volumes::other_user_of(volume, holder, std::vector<Object>(volumes_.all()),
-                                       pods_.by_index(kByNode, node))
-              : "";
+  if (const std::string other = released && deletes && holder ? other_user_of(volume, holder) : "";
       !other.empty()) {
     event(volume, "Warning", "VolumeDelete",
           "it is retained, because its directory holds the files of " + other);

@@ -1,5 +1,7 @@
 #pragma once
 
+#include <map>
+
 #include "kit/controller.h"
 
 namespace mk::controller {
@@ -26,12 +28,14 @@ class LocalPathProvisioner : public Controller {
   rt::Task<Result<void>> unmark_lasting(api::Object volume, api::Object claim);
   rt::Task<Result<void>> unmark(api::Object volume, std::string_view annotation);
   rt::Task<Result<void>> reclaim(api::Object volume);
+  std::string other_user_of(const api::Object& volume, const api::Object& node);
 
   client::Informer& claims_;
   client::Informer& volumes_;
   client::Informer& classes_;
   client::Informer& pods_;
   client::Informer& nodes_;
+  std::map<std::string, client::Informer*> workloads_;  // by resource
 };
 
 // The StorageClass local-path: made at start when it is missing, as k3s does with what it packages (so a user

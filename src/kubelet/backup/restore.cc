@@ -264,14 +264,11 @@ rt::Task<Result<void>> discard_volume(VolumeJob& job, restic::JobItem item) {
       volume.label(kLocalPathNode) == options.node_name)
     co_return Error(Reason::kForbidden, "the volume has not moved away from this node");
   co_return co_await job.step([options, volume, is_source, item, scratch = job.scratch]() -> Result<void> {
-    const LocalDirectory directory(options, api::mirror::record_of(volume)
-                                                ? recorded_volume(options, volume)
-                                                : in_folder(volume, options.local_path_folder));
+    const LocalDirectory directory(options, recorded_volume(options, volume));
     // Any other directory is reported as left over.
     if (!directory.is_recorded() || (!is_source && !is_placed_copy(scratch, item.volume, directory)))
       return ok();
-    MK_TRY(directory.remove(volumes::TrashReason::kMoved));
-    return directory.has_data() ? ok() : directory.forget();
+    return directory.give_up(volumes::TrashReason::kMoved);
   });
 }
 

@@ -7,6 +7,7 @@
 #include "mk/base/files.h"
 #include "mk/base/sys.h"
 #include "mk/host/fs.h"
+#include "volumes/host_path_records.h"
 #include "volumes/volume.h"
 
 namespace mk::kubelet {
@@ -43,6 +44,11 @@ Result<void> prepare_host_path(const std::string& path, const std::string& type)
 
 rt::Task<SetUp> sync_host_path(PodSite& site, Volume& volume, VolumeSource source) {
   const std::string path(source.spec.host_path().path()), type(source.spec.host_path().type().text());
+  std::map<std::string, api::places::Place> places;
+  for (const api::places::Place& each : api::places::places_of(source.pod, source.spec))
+    places.try_emplace(each.name, each).first->second.is_written |= each.is_written;
+  for (const auto& [name, place] : places)
+    if (name.starts_with('/') && !has_nul(name)) MK_CO_TRY(co_await admit_host_path(site.context, place));
   auto work = [path, type] { return prepare_host_path(path, type); };
   MK_CO_TRY(co_await site.context.pool.run(std::move(work)));
   volume.path = path;

@@ -12,10 +12,11 @@
 #include <set>
 
 #include "mk/api/mirror.h"
+#include "mk/api/places.h"
+#include "mk/api/record.h"
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/files.h"
-#include "mk/base/log.h"
 #include "mk/base/real_path.h"
 #include "mk/base/strings.h"
 #include "mk/base/sys.h"
@@ -30,6 +31,32 @@ namespace mk::kubelet {
 namespace {
 
 constexpr const char* kLocalPathRecords = "/local-path/";
+constexpr const char* kPlaceRecords = "/local-path-places/";
+// In an empty mount point: its disk is gone for good.
+constexpr const char* kNoDiskMark = "/.mk-no-disk";
+
+// Where the directory was when the node last found it.
+struct RecordedPlace {
+  std::string path, parent, mount_point;  // The parent has no links.
+
+  static void fields(auto&& field) {
+    field("path", &RecordedPlace::path);
+    field("parent", &RecordedPlace::parent);
+    field("mountPoint", &RecordedPlace::mount_point);
+  }
+};
+
+RecordedPlace read_place(const std::string& agent_directory, const std::string& volume) {
+  return api::record::parse<RecordedPlace>(read_file(agent_directory + kPlaceRecords + volume).value_or(""),
+                                           own_data())
+      .value_or(RecordedPlace());
+}
+
+// The provisioners of mk and k3s put the uid of the claim into both names.
+bool is_named_after(std::string_view directory, std::string_view volume) {
+  constexpr std::size_t kNameSize = 40;
+  return volume.starts_with("pvc-") && volume.size() == kNameSize && directory.starts_with(volume);
+}
 
 // Two pods that start at once must agree on which created a directory, and on its project ID.
 std::mutex local_directory_mutex;
@@ -40,7 +67,8 @@ Error missing_directory(const std::string& path) {
       fmt::format("path \"{}\" does not exist; mount its disk or create the directory on the node", path));
 }
 
-// Returns the repository of restic, or the directory of mk's state, that `path` lies in, or "".
+}  // namespace
+
 std::string enclosing_store(const std::string& path, const std::string& agent_directory) {
   const std::filesystem::path agent(real_path(agent_directory));
   const std::string server = real_path(std::filesystem::path(agent_directory).parent_path() / "server");
@@ -53,15 +81,9 @@ std::string enclosing_store(const std::string& path, const std::string& agent_di
   return "";
 }
 
-}  // namespace
-
 volumes::Trash trash_of(const KubeletOptions& options) {
   return volumes::Trash(
       {options.data_dir, options.local_path_folder, options.trash_retention, options.notify_trash});
-}
-
-bool below_folder(const std::string& folder, const std::string& path) {
-  return !folder.empty() && path.starts_with(folder + "/") && is_file_name(path.substr(folder.size() + 1));
 }
 
 std::optional<std::int64_t> volume_quota_of(const api::Object& volume) {
@@ -69,8 +91,10 @@ std::optional<std::int64_t> volume_quota_of(const api::Object& volume) {
   return amount_in(corev1::PersistentVolume(volume).spec().capacity(), "storage");
 }
 
-LocalDirectory::LocalDirectory(const KubeletOptions& options, const api::Object& volume)
+LocalDirectory::LocalDirectory(const KubeletOptions& options, const api::Object& volume,
+                               volumes::MountTables tables)
     : trash_(trash_of(options)),
+      tables_(std::move(tables)),
       object_(volume.bytes()),
       agent_directory_(options.data_dir),
       records_(options.data_dir + kLocalPathRecords),
@@ -82,6 +106,7 @@ LocalDirectory::LocalDirectory(const KubeletOptions& options, const api::Object&
       reported_(volume.annotation(api::volume::kLocalPathData)),
       quota_(volume_quota_of(volume)),
       is_provisioned_(!volume.label(api::volume::kLocalPathNode).empty()),
+      is_adopted_(api::places::is_adopted(volume)),
       may_create_folder_(
           reported_.empty() || !api::volume::hold_of(volume).to.empty() ||
           node_folder_.starts_with(options.data_dir.substr(0, options.data_dir.rfind('/') + 1))) {}
@@ -95,6 +120,51 @@ LocalDirectory::State LocalDirectory::state() const {
 Result<void> LocalDirectory::record(State state, const std::string& path) const {
   MK_TRY(make_dirs(records_, 0700));
   return write_file(records_ + volume_, static_cast<char>(state) + (path.empty() ? path_ : path), 0600);
+}
+
+std::string LocalDirectory::real_parent() const {
+  return real_path(path_.substr(0, path_.rfind('/') + 1));
+}
+
+Result<void> LocalDirectory::record_place() const {
+  RecordedPlace place{path_, real_parent(), volumes::entry_above(real_path(path_), tables_.mounted).point};
+  // The disk that has the records cannot be missing.
+  if (api::places::lies_within(real_path(agent_directory_), place.mount_point)) place.mount_point.clear();
+  // The PersistentVolume's author may be able to change a link in its path.
+  if (const RecordedPlace before = read_place(agent_directory_, volume_);
+      before.path == path_ && !is_named_after(name_, volume_))
+    place.parent = before.parent;
+  const std::string file = agent_directory_ + kPlaceRecords + volume_,
+                    text = api::to_json(api::record::encode(place));
+  if (read_file(file).value_or("") == text) return ok();
+  MK_TRY(make_dirs(agent_directory_ + kPlaceRecords, 0700));
+  return write_file(file, text, 0600);
+}
+
+// A disk that is not in /etc/fstab is known from the volumes that were on it.
+Result<void> LocalDirectory::check_disk() const {
+  std::set<std::string> points{""};
+  if (names_in(path_).empty())
+    for (const std::string& name : names_in(agent_directory_ + kPlaceRecords))
+      points.insert(read_place(agent_directory_, name).mount_point);
+  const std::string real = real_path(path_);
+  for (const std::string& point : points)
+    if (point.empty() || (api::places::lies_within(real, point) && !file_exists(point + kNoDiskMark)))
+      MK_TRY(volumes::check_disk_mounted(real, tables_, point, "create the file " + point + kNoDiskMark));
+  return ok();
+}
+
+Result<bool> LocalDirectory::enroll() const {
+  const api::Object volume(object_);
+  // A restore fills an empty directory unless it is on record, and asks about files that are not.
+  if (api::volume::hold_of(volume).is_active() || names_in(path_).empty() ||
+      api::volume::is_withheld(volume, volume.label(api::volume::kLocalPathNode)))
+    return false;
+  const std::lock_guard lock(local_directory_mutex);
+  const State wanted = is_adopted_ ? State::kAdopted : is_removable() ? State::kOwned : State::kFound;
+  if (const State before = state(); before != wanted && before != State::kCreating) MK_TRY(record(wanted));
+  MK_TRY(record_place());
+  return true;
 }
 
 bool LocalDirectory::is_lost() const {
@@ -112,15 +182,18 @@ std::string_view LocalDirectory::observe() const {
 
 Result<void> LocalDirectory::forget() const {
   if (api::Object(object_).deleting()) MK_TRY(trash_.forget_claim(volume_));
-  const std::string file = records_ + volume_;
-  return !file_exists(file) || sys::unlink(file) == 0 || errno == ENOENT ? ok() : sys_error("remove", file);
+  for (const std::string& file : {agent_directory_ + kPlaceRecords + volume_, records_ + volume_})
+    if (file_exists(file) && sys::unlink(file) != 0 && errno != ENOENT) return sys_error("remove", file);
+  return ok();
 }
 
 // Another volume that contains this one must not take it along when it is deleted.
 Result<void> LocalDirectory::disown_overlapping() const {
   for (const auto& other : names_in(records_)) {
     std::string text = read_file(records_ + other).value_or("");
-    if (other == volume_ || text.empty() || !(path_ + "/").starts_with(text.substr(1) + "/")) continue;
+    if (other == volume_ || text.empty() || text[0] == static_cast<char>(State::kAdopted) ||
+        !(path_ + "/").starts_with(text.substr(1) + "/"))
+      continue;
     text[0] = static_cast<char>(State::kFound);
     MK_TRY(write_file(records_ + other, text, 0600));
   }
@@ -131,8 +204,13 @@ Result<UniqueFd> LocalDirectory::open_parent(bool create) const {
   if (volumes::names_trash(path_))
     return Error(Reason::kInvalid, fmt::format("path \"{}\" is in the trash", path_));
   const std::string base = base_.empty() ? path_.substr(0, path_.rfind('/')) : base_;
-  // A nodePath is not created: it is missing when its disk is.
-  if (create && (real_path(base) == real_path(node_folder_) ? may_create_folder_ : base_.empty()))
+  // Whoever can write to a parent must not be able to put another directory in its place.
+  if (is_adopted_ && real_path(path_) != path_)
+    return Error(Reason::kInvalid, fmt::format("the adopted path \"{}\" now leads through a link", path_));
+  // Neither a nodePath nor the parent of an adopted directory is created: it is missing when its disk is.
+  if (create) MK_TRY(check_disk());
+  if (create && !base.empty() &&
+      (real_path(base) == real_path(node_folder_) ? may_create_folder_ : base_.empty() && !is_adopted_))
     MK_TRY(make_dirs(base, 0700));
   const UniqueFd at(sys::open(base + "/", O_PATH | O_DIRECTORY | O_CLOEXEC));
   if (!at) return errno == ENOENT ? missing_directory(base) : sys_error("open", base);
@@ -160,6 +238,7 @@ Result<void> LocalDirectory::blame_quota(Result<void> result) const {
 }
 
 Result<void> LocalDirectory::make() const {
+  (void)enroll();  // A full disk stops no pod, and the record is not needed yet.
   const std::lock_guard lock(local_directory_mutex);
   MK_TRY(create());
   prepare_trash();
@@ -184,13 +263,17 @@ Result<void> LocalDirectory::create() const {
   if (is_lost())
     return Error(Reason::kNotFound, missing_directory(path_).message() +
                                         ". The volume has had data; `mk doctor` shows how to start empty");
-  if (base_.empty() && exists && before != State::kCreating) return used ? ok() : record(State::kFound);
+  if (base_.empty() && exists && !is_adopted_ && before != State::kCreating) {
+    MK_TRY(check_disk());
+    return used ? ok() : record(State::kFound);
+  }
   MK_ASSIGN(const UniqueFd parent, open_parent(true));
   struct stat info;
   const bool taken = sys::fstatat(parent.get(), name_, &info) == 0;
   if (taken && !S_ISDIR(info.st_mode))
     return Error(Reason::kInvalid, fmt::format("path \"{}\" is a file or a link, not a directory", path_));
-  if (taken && used) return ok();
+  if (taken && (used || before == State::kAdopted)) return ok();
+  if (taken && is_adopted_) return record(State::kAdopted);
   for (const std::string& other : taken ? names_in(records_) : std::vector<std::string>())
     if (other != volume_ &&
         read_file(records_ + other).value_or("") == static_cast<char>(State::kDeleted) + path_)
@@ -201,6 +284,7 @@ Result<void> LocalDirectory::create() const {
   if (quota_ && !taken) MK_TRY(blame_quota(check_project_quotas(parent.get())));
   if (!base_.empty()) MK_TRY(disown_overlapping());
   if (taken && before != State::kCreating) return record(State::kFound);
+  MK_TRY(record_place());
   MK_TRY(record(State::kCreating));
   if (!taken && sys::mkdirat(parent.get(), name_, 0777) != 0) return sys_error("create", path_);
   // The directory reaches the disk before the record says that it exists.
@@ -208,7 +292,7 @@ Result<void> LocalDirectory::create() const {
   if (!made) return sys_error("open", path_);
   ::fchmod(made.get(), 0777);  // whatever the umask is
   ::fsync(made.get());
-  return record(State::kOwned);
+  return record(is_adopted_ ? State::kAdopted : State::kOwned);
 }
 
 bool LocalDirectory::has_data() const {
@@ -223,12 +307,14 @@ bool LocalDirectory::is_missing() const {
 }
 
 Result<UniqueFd> LocalDirectory::prepare_replacement() const {
-  if (const std::string store = is_provisioned_ ? "" : enclosing_store(path_, agent_directory_);
+  if (const std::string store =
+          is_provisioned_ && !is_adopted_ ? "" : enclosing_store(path_, agent_directory_);
       !store.empty())
     return Error(Reason::kInvalid,
                  fmt::format("path \"{}\" is a part of {}, so it cannot be replaced; restore "
                              "the claim under another name",
                              path_, store));
+  if (!is_provisioned_) MK_TRY(check_disk());
   MK_ASSIGN(UniqueFd parent, open_parent(is_provisioned_));
   if (quota_) MK_TRY(blame_quota(check_project_quotas(parent.get())));
   struct stat own {
@@ -270,7 +356,8 @@ Result<void> LocalDirectory::replace_with(const std::string& other) const {
   const auto present = open_directory();
   if (is_provisioned_ && !present.ok() && state() != State::kFound) {
     if (!base_.empty()) MK_TRY(disown_overlapping());
-    MK_TRY(record(State::kOwned));
+    MK_TRY(record_place());
+    MK_TRY(record(is_adopted_ ? State::kAdopted : State::kOwned));
   }
   // A rename replaces only an empty directory.
   const auto move_in = [&](const std::string& path) {
@@ -296,24 +383,29 @@ Result<void> LocalDirectory::replace_with(const std::string& other) const {
 }
 
 bool LocalDirectory::is_removable() const {
-  if (volumes::names_trash(path_)) return false;
-  if (!base_.empty()) return state() == State::kOwned || state() == State::kCreating;
-  // After a move of the data directory, the volume's path leads to the node's folder through a link.
-  return !node_folder_.empty() && is_file_name(name_) &&
-         real_path(path_.substr(0, path_.rfind('/'))) == real_path(node_folder_);
+  const State recorded = state();
+  if (volumes::names_trash(path_) || !is_file_name(name_) || is_adopted_ || recorded == State::kAdopted)
+    return false;
+  const bool was_created = recorded == State::kOwned || recorded == State::kCreating;
+  if (!base_.empty()) return was_created || (recorded == State::kUnknown && is_named_after(name_, volume_));
+  if (is_named_after(name_, volume_)) return true;
+  // Earlier releases recorded no place, and owned what was right below the node's folder.
+  const RecordedPlace place = read_place(agent_directory_, volume_);
+  if (place.path != path_) return !node_folder_.empty() && real_parent() == real_path(node_folder_);
+  return was_created && real_parent() == place.parent;
+}
+
+Result<void> LocalDirectory::give_up(volumes::TrashReason reason) const {
+  if (is_adopted_ || state() == State::kAdopted) return forget();
+  MK_TRY(remove(reason));
+  return file_exists(path_) ? set_aside() : forget();
 }
 
 Result<void> LocalDirectory::remove(volumes::TrashReason reason) const {
-  if (!is_removable()) {
-    if (file_exists(path_))
-      Log("kubelet").warn(
-          "the directory of a deleted volume stays, because mk did not create it for that volume alone",
-          "volume", volume_, "path", path_);
-    return ok();
-  }
-  // The PersistentVolume's author may be able to change a link in its path.
+  // The links in the path are resolved before they are judged.
   LocalDirectory own = *this;
-  if (base_.empty()) own.path_ = node_folder_ + "/" + name_;
+  if (base_.empty()) own.path_ = real_parent() + "/" + name_;
+  if (!is_removable()) return ok();
   const auto parent = own.open_parent(false);
   if (!parent.ok()) return parent.error().is(Reason::kNotFound) ? ok() : Result<void>(parent.error());
   if (struct stat info = {}; sys::fstatat(parent->get(), name_, &info) != 0)
@@ -331,9 +423,9 @@ Result<void> LocalDirectory::set_aside() const {
   const std::string name =
       ("deleted-" + (name_.starts_with(volume_) ? name_ : volume_ + "_" + name_)).substr(0, NAME_MAX);
   const std::string aside = path_.substr(0, path_.rfind('/') + 1) + name;
-  const bool is_own = base_.empty() ? below_folder(node_folder_, path_)
-                                    : state() == State::kOwned || state() == State::kDeleted;
-  if (is_own && !volumes::names_trash(path_) && file_exists(path_)) {
+  if (is_adopted_) return forget();
+  const bool is_own = is_removable() || state() == State::kDeleted;
+  if (is_own && file_exists(path_)) {
     MK_ASSIGN(const UniqueFd parent, open_parent(false));
     if (sys::renameat(parent.get(), name_, parent.get(), name) != 0) return sys_error("rename", path_);
   }
@@ -341,15 +433,17 @@ Result<void> LocalDirectory::set_aside() const {
   return record(is_own ? State::kDeleted : State::kFound, file_exists(aside) ? aside : path_);
 }
 
-api::Object recorded_volume(const KubeletOptions& options, const api::Object& mirrored) {
+api::Object recorded_volume(const KubeletOptions& options, const api::Object& moved) {
   const std::string text =
-      read_file(options.data_dir + kLocalPathRecords + path_component(mirrored.name())).value_or("?");
-  api::Draft<corev1::PersistentVolume> out(mirrored);
+      read_file(options.data_dir + kLocalPathRecords + path_component(moved.name())).value_or("?");
+  api::Draft<corev1::PersistentVolume> out(moved);
   out.metadata().annotations()[api::mirror::kRecord].erase();
   out.metadata().annotations()[api::volume::kProvisionedBy].set(api::volume::kLocalPath);
   for (const std::string_view label : api::mirror::kNodeLabels) out.metadata().labels()[label].erase();
   out.metadata().labels()[api::volume::kLocalPathNode].set(options.node_name);
-  out.spec().local().path().set(text.substr(std::min<std::size_t>(1, text.size())));
+  (corev1::PersistentVolume(moved).spec().host_path() ? out.spec().host_path().path()
+                                                      : out.spec().local().path())
+      .set(text.substr(std::min<std::size_t>(1, text.size())));
   return out.finish();
 }
 

@@ -96,6 +96,7 @@ LocalPaths::LocalPaths(Context& context, std::function<const api::Object&()> nod
   volumes_.on_change([this](const api::Object& before, const api::Object& after) {
     if (before && !after && !api::volume::hold_of(before).to.empty())
       moved_at_[volumes::directory_of(before)] = context_.clock.mono();
+    if (before && !after) enrolled_.erase(std::string(before.name()));
     dirty_ = true;
     changed_.notify_all();
   });
@@ -140,6 +141,11 @@ rt::Task<> LocalPaths::run() {
 
 rt::Task<Result<void>> LocalPaths::observe(api::Object volume) {
   if (context_.options.offline()) co_return ok();
+  if (const std::string name(volume.name()); !enrolled_.contains(name)) {
+    auto enroll = [directory = LocalDirectory(context_.options, volume)] { return directory.enroll(); };
+    // A failure is repeated at the next change, and before a pod starts.
+    if ((co_await context_.pool.run(std::move(enroll))).value_or(false)) enrolled_.insert(name);
+  }
   auto work = [directory = LocalDirectory(context_.options, volume)] {
     directory.prepare_trash();
     return directory.observe();
@@ -198,8 +204,7 @@ rt::Task<Result<void>> LocalPaths::remove(api::Object volume) {
     // The disk of a missing directory may only be unmounted.
     if (keeps || (data_too && directory.is_recorded() && directory.observe() == kDataMissing))
       return directory.set_aside();
-    if (data_too) MK_TRY(directory.remove(volumes::TrashReason::kDeleted));
-    return directory.forget();
+    return data_too ? directory.give_up(volumes::TrashReason::kDeleted) : directory.forget();
   };
   MK_CO_TRY(co_await context_.pool.run(std::move(work)));
   api::Draft<corev1::PersistentVolume> change;

@@ -2,6 +2,7 @@
 
 #include <functional>
 #include <map>
+#include <set>
 #include <string>
 
 #include "context/context.h"
@@ -33,6 +34,7 @@ class LocalPaths {
   rt::Event changed_;
   std::map<std::string, std::int64_t> quotas_;    // the sizes that grow() has applied, by volume
   std::map<std::string, rt::MonoTime> moved_at_;  // by the directories of volumes that have just moved away
+  std::set<std::string> enrolled_;
   bool dirty_ = false;
   bool awaits_operator_ = false;  // a directory is missing or left over, which no event would tell the end of
 };

@@ -5,6 +5,7 @@
 #include <filesystem>
 
 #include "mk/base/files.h"
+#include "mk/base/real_path.h"
 #include "mk/base/temp_dir.h"
 #include "mk/kubelet/shown_dir.h"
 #include "mk/net/grpc.h"
@@ -30,22 +31,15 @@ struct Disks {
     api::set(json, "metadata.annotations",
              api::JsonObject{{"mk.io/local-path-folder", base}, {"mk.io/local-path-data", data}});
     api::set(json, "spec.local.path", api::text(path));
-    return LocalDirectory(options, api::Object(json));
+    return LocalDirectory(options, api::Object(json), tables);
   }
   TempDir dir;
   const std::string second = dir.path() + "/second";
+  const volumes::MountTables tables{dir.path() + "/mounts", dir.path() + "/fstab"};
   KubeletOptions options;
 };
 
 }  // namespace
-
-TEST_CASE("only directories right below the node's folder may be removed") {
-  CHECK(below_folder("/data/storage", "/data/storage/pvc-1_ns_name"));
-  for (const char* path : {"/data/storage", "/data/storage/", "/data/storage/..", "/data/storage/a/b", "/etc",
-                           "/data/storage/../../etc", "/data/storagex/a", ""})
-    CHECK_FALSE(below_folder("/data/storage", path));
-  CHECK_FALSE(below_folder("", "/a"));
-}
 
 TEST_CASE("plugins find the kubelet's directory where they expect it, unless somebody else's is there") {
   TempDir dir;
@@ -152,9 +146,11 @@ TEST_CASE("deleting a local-path volume removes only a directory that was create
     REQUIRE(volume.make().ok());
     REQUIRE(disks.volume("w", path + GENERATE("", "/inner"), disks.second).make().ok());
   }
-  SECTION("a volume without a base directory, outside the node's folder") {
+  SECTION("a directory that a volume without a base directory has found") {
+    REQUIRE(make_dirs(path + "/file").ok());
     REQUIRE(disks.volume("w", path).make().ok());
-    REQUIRE(disks.volume("w", path).remove(volumes::TrashReason::kDeleted).ok());
+    REQUIRE(disks.volume("w", path).give_up(volumes::TrashReason::kDeleted).ok());
+    CHECK(find_leftovers(disks.options.data_dir, {}) == std::vector{path});
   }
   REQUIRE(volume.remove(volumes::TrashReason::kDeleted).ok());
   CHECK(file_exists(path));
@@ -254,4 +250,75 @@ TEST_CASE("a volume inside a backup repository or mk's state is not replaced") {
   CHECK_FALSE(can_replace(disks.dir.path() + "/server/db/log"));
   CHECK_FALSE(can_replace(disks.dir.path() + "/agent/images"));
   CHECK(can_replace(disks.second + "/photos"));
+}
+
+TEST_CASE(
+    "a directory of k3s or an earlier release reaches the trash, whatever the storage path is by then") {
+  Disks disks;
+  const bool is_of_k3s = GENERATE(false, true);
+  const std::string name = is_of_k3s ? "pvc-0b7a6c1e-52f4-4c0e-9d53-7d1f0c3a9e11" : "by-hand",
+                    path = (is_of_k3s ? disks.second : disks.options.local_path_folder) + "/" + name + "_a_b";
+  REQUIRE(make_dirs(path + "/file").ok());
+  if (const std::string state = GENERATE("", "f", "o"); !state.empty()) {
+    REQUIRE(make_dirs(disks.options.data_dir + "/local-path").ok());
+    REQUIRE(write_file(disks.options.data_dir + "/local-path/" + name, state + path).ok());
+  }
+  REQUIRE(disks.volume(name.c_str(), path).enroll().value());
+  disks.options.local_path_folder = disks.dir.path() + "/third";
+  REQUIRE(disks.volume(name.c_str(), path).give_up(volumes::TrashReason::kDeleted).ok());
+  CHECK_FALSE(file_exists(path));
+  CHECK(trash_of(disks.options).list().size() == 1);
+}
+
+TEST_CASE("neither a changed link nor a new storage path makes a directory a volume's own") {
+  Disks disks;
+  const std::string link = disks.dir.path() + "/link", other = disks.dir.path() + "/other";
+  REQUIRE(make_dirs(other + "/etc/file").ok());
+  std::filesystem::create_symlink(disks.second, link);
+  REQUIRE(disks.volume("v", link + "/etc").make().ok());
+  std::filesystem::remove(link);
+  std::filesystem::create_symlink(other, link);
+  REQUIRE(disks.volume("w", other + "/etc").make().ok());
+  disks.options.local_path_folder = other;
+  for (const auto& volume : {disks.volume("v", link + "/etc"), disks.volume("w", other + "/etc")}) {
+    REQUIRE(volume.enroll().ok());
+    REQUIRE(volume.give_up(volumes::TrashReason::kDeleted).ok());
+  }
+  CHECK(file_exists(other + "/etc/file"));
+}
+
+TEST_CASE("nothing is created below a mount point whose disk is missing") {
+  const Disks disks;
+  const std::string point = real_path(disks.second), line = "/dev/b " + point + " ext4 rw 0 0\n";
+  const auto volume = disks.volume("v", point + "/volumes/v");
+  const bool is_in_fstab = GENERATE(false, true);
+  REQUIRE(write_file(is_in_fstab ? disks.tables.configured : disks.tables.mounted, line).ok());
+  if (!is_in_fstab) {
+    REQUIRE(disks.volume("earlier", point + "/volumes/earlier").make().ok());
+    REQUIRE(remove_tree(point + "/volumes").ok());
+    REQUIRE(write_file(disks.tables.mounted, "").ok());
+  }
+  CHECK_THAT(volume.make().error().message(), Catch::Contains("not mounted at " + point));
+  CHECK_FALSE(volume.prepare_replacement().ok());
+  CHECK(names_in(point).empty());
+  REQUIRE(write_file(is_in_fstab ? disks.tables.mounted : point + "/.mk-no-disk", line).ok());
+  CHECK(volume.make().ok());
+}
+
+TEST_CASE("an adopted directory stays as it is, and no link takes its place") {
+  const Disks disks;
+  REQUIRE(make_dirs(disks.options.local_path_folder + "/photos/file").ok());
+  const std::string path = real_path(disks.options.local_path_folder) + "/photos";
+  const LocalDirectory volume(
+      disks.options, api::Object(api::parse_yaml("{metadata: {name: v, annotations: {mk.io/adopted: '" +
+                                                 path + "'}}, spec: {hostPath: {path: '" + path + "'}}}")
+                                     .value()));
+  REQUIRE(volume.make().ok());
+  REQUIRE((GENERATE(false, true) ? volume.set_aside() : volume.give_up(volumes::TrashReason::kDeleted)).ok());
+  CHECK(file_exists(path + "/file"));
+  CHECK(find_leftovers(disks.options.data_dir, {}).empty());
+  std::filesystem::rename(disks.options.local_path_folder, disks.second + "/moved");
+  std::filesystem::create_symlink(disks.second + "/moved", disks.options.local_path_folder);
+  CHECK_FALSE(volume.make().ok());
+  CHECK_FALSE(volume.open_directory().ok());
 }

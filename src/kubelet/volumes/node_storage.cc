@@ -4,16 +4,19 @@
 
 #include "context/events.h"
 #include "mk/api/mirror.h"
+#include "mk/api/places.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/files.h"
 #include "mk/base/real_path.h"
 #include "mk/base/sys.h"
 #include "mk/host/fs.h"
 #include "mk/host/mounter.h"
+#include "mk/volumes/disks.h"
 #include "mk/volumes/placement.h"
 #include "volumes/claim_growth.h"
 #include "volumes/file_systems.h"
 #include "volumes/host_path.h"
+#include "volumes/host_path_records.h"
 #include "volumes/local_directory.h"
 #include "volumes/local_path.h"
 #include "volumes/loop_device.h"
@@ -132,9 +135,17 @@ rt::Task<Result<void>> set_up_node_storage(PodSite& site, Volume& volume, Volume
   if (!source.persistent.label(kLocalPathNode).empty()) {
     MK_CO_TRY(co_await prepare_local_directory(site.context, source.persistent));
     volume.has_quota = volume_quota_of(source.persistent).has_value();
+  } else if (const auto host = persistent.spec().host_path(); host && api::places::may_hold_data(host)) {
+    // It may be in no backup, and its type may create an empty substitute.
+    const api::places::Place place{api::places::Place::Kind::kHostPath, api::places::normal_path(path),
+                                   !volume.read_only};
+    if (path.starts_with('/') && !has_nul(path)) MK_CO_TRY(co_await admit_host_path(site.context, place));
+  } else if (!api::mirror::record_of(source.persistent) && !api::places::is_system_path(path)) {
+    MK_CO_TRY(co_await site.context.pool.run([path] { return volumes::check_disk_mounted(path); }));
   }
   // Other hostPath volumes belong to the host. A directory of local-path was created for its claim.
-  volume.relabel = persistent.spec().local() || !source.persistent.label(kLocalPathNode).empty();
+  volume.relabel = persistent.spec().local() || (!source.persistent.label(kLocalPathNode).empty() &&
+                                                 !api::places::is_adopted(source.persistent));
   if (persistent.spec().local()) co_return co_await mount_local(site, volume, std::move(source), path);
   auto check = [path, type = std::string(persistent.spec().host_path().type().text())] {
     return prepare_host_path(path, type);
