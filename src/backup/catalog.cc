@@ -109,11 +109,11 @@ Result<Listed> Catalog::save(const Manifest& manifest, const std::string& direct
                              const std::string& repository) const {
   const std::string text = api::to_json(manifest.to_json()) + "\n";
   MK_TRY(write_file(directory + "/" + kManifestFile, text, 0600));
-  std::int64_t volumes = 0, bytes = 0, problems = 0;
+  std::int64_t volumes = 0, bytes = 0;
+  const std::int64_t problems = manifest.problems();
   for (const Entry& entry : manifest.entries) {
     volumes += !entry.volume.empty() && !entry.snapshot.empty() ? 1 : 0;
     bytes += std::clamp<std::int64_t>(entry.bytes, 0, std::int64_t{1} << 48);
-    problems += entry.error.empty() && entry.inconsistency.empty() ? 0 : 1;
   }
   const restic::BackupRequest request{
       directory,

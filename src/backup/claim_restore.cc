@@ -87,6 +87,11 @@ rt::Task<Result<Restored>> restore_unsaved_claim(const ObjectRestore& restore, a
   MK_CO_ASSIGN(const api::Object former, co_await restore.run.blocking([state = restore.state, key] {
     return state->find(kVolumes.qualified(), key);
   }));
+  if (former && api::places::is_adopted(former))
+    co_return Error(
+        Reason::kNotFound,
+        fmt::format("the backup lacks its data; run `mk volume adopt {}/{} {} {}` first", restore.target,
+                    saved.name(), former.label(kLocalPathNode), former.annotation(api::places::kAdopted)));
   const bool has_opted_out = former && std::ranges::count(restore.manifest.excluded, former.uid()) > 0;
   const bool was_unused = former && !former.label(kLocalPathNode).empty() &&
                           former.annotation(kLocalPathData).empty() &&

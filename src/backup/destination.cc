@@ -189,6 +189,15 @@ bool Destination::is_full() const {
   return space.ok() && space->free < kDestinationFreeMin;
 }
 
+std::int64_t Destination::room() const {
+  const auto space = disk_space(directory_);
+  return is_directory() && space.ok() ? std::max<std::int64_t>(space->free - kDestinationFreeMin, 1) : 0;
+}
+
+std::int64_t Destination::bytes_of(const std::string& name) const {
+  return is_directory() ? host::disk_use(directory_ + "/" + name).bytes : 0;
+}
+
 std::string Destination::describe_use() const {
   const auto space = disk_space(directory_);
   if (!space.ok()) return "";

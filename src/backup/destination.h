@@ -50,6 +50,9 @@ class Destination {
   bool shares_disk_with(const std::string& path) const;
   // Only a directory tells this.
   bool is_full() const;
+  // The bytes that a directory takes until it is full, but at least 1; 0 for other kinds.
+  std::int64_t room() const;
+  std::int64_t bytes_of(const std::string& name) const;  // of a repository in a directory
   // The end of a sentence on the shares that the backups and other files have of a directory's disk, or "".
   std::string describe_use() const;
 

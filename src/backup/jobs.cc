@@ -6,6 +6,7 @@
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 
+#include "adoption.h"
 #include "mk/api/record.h"
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
@@ -91,9 +92,8 @@ rt::Task<Result<api::Json>> back_up(const Run& run, DestinationStatus& status, b
   MK_CO_TRY(done);
   api::Json out = job_result(status.newest->entries, status.newest->number);
   api::set(out, "omitted", api::record::encode(status.newest->omitted));
-  std::vector<std::string> notes = status.newest->notes;
-  notes.insert(notes.end(), status.newest->risks.begin(), status.newest->risks.end());
-  api::set(out, "notes", api::texts(notes));
+  api::set(out, "unsaved", api::record::encode(status.newest->unsaved));
+  api::set(out, "notes", api::texts(status.newest->risks));
   co_return out;
 }
 
@@ -329,13 +329,15 @@ bool is_job_verb(std::string_view verb) {
 }
 
 bool is_volume_verb(std::string_view verb) {
-  return verb == "restore" || verb == "move" || verb == "undelete" || verb == kRestoreObjectsVerb;
+  return verb == "restore" || verb == "move" || verb == "undelete" || verb == "adopt" ||
+         verb == kRestoreObjectsVerb;
 }
 
 rt::Task<Result<api::Json>> run_requested_job(const Run& run, Status& status, Request& request) {
   if (!request.followed.empty())
     co_return co_await follow_operations(run, request, std::exchange(request.followed, {}), request.entries);
   if (request.verb == kRestoreObjectsVerb) co_return co_await restore_namespace(run, status, request);
+  if (request.verb == "adopt") co_return co_await adopt_directory(run, request);
   if (is_volume_verb(request.verb)) co_return co_await operate_on_volumes(run, status, request);
   MK_CO_TRY(begin_request(request));
   MK_CO_TRY(check_backups_on(run.server.options));

@@ -11,7 +11,7 @@ namespace mk::backup {
 
 // mk's commands build the request.
 struct Request {
-  std::string verb;  // now, check, delete, accept-loss, restore, move or undelete
+  std::string verb;  // now, check, delete, accept-loss, restore, move, undelete or adopt
   api::Json body;
   bool is_dry_run = false;
   // A request can be withdrawn until it begins to create its VolumeOperations.

@@ -61,7 +61,7 @@ api::Json Manifest::to_json() const {
                          {"server", server},
                          {"entries", encode_with_causes(entries)},
                          {"omitted", api::record::encode(omitted)},
-                         {"notes", api::texts(notes)},
+                         {"unsaved", api::record::encode(unsaved)},
                          {"risks", api::texts(risks)},
                          {"excluded", api::texts(excluded)},
                          {"deleted", encode_with_causes(deleted)}};
@@ -75,13 +75,19 @@ Result<Manifest> Manifest::from_json(const api::Json& json) {
                api::strings(json, "excluded")};
   // These only inform, so a kind of a later release must not make the backup unreadable.
   if (!api::record::decode_into(api::list(json, "omitted"), out.omitted)) out.omitted.clear();
-  out.notes = api::strings(json, "notes");
+  if (!api::record::decode_into(api::list(json, "unsaved"), out.unsaved)) out.unsaved.clear();
   out.risks = api::strings(json, "risks");
   for (const auto& [key, list] : {std::pair("entries", &out.entries), std::pair("deleted", &out.deleted)})
     for (const api::Json& each : api::list(json, key)) {
       MK_ASSIGN(list->emplace_back(), Entry::from_json(each));
     }
   return out;
+}
+
+std::int64_t Manifest::problems() const {
+  const auto is_flawed = [](const Entry& each) { return !each.error.empty() || !each.inconsistency.empty(); };
+  return std::ranges::count_if(entries, is_flawed) +
+         std::ranges::count(omitted, Omission::Kind::kNotIncluded, &Omission::kind) + std::ssize(unsaved);
 }
 
 Manifest Manifest::summary() const {

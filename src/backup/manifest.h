@@ -36,6 +36,9 @@ struct Entry {
   ErrorCause cause = ErrorCause::kNone;  // as in a restic::Outcome
   std::string summary = {};
   std::string warning = {};  // It is stored among the risks of the manifest.
+  // These are not stored: as in a restic::Outcome and a restic::JobItem.
+  std::vector<std::string> mounts = {};
+  std::int64_t saved_bytes = 0;
 
   void fail(const Error& why);
   // A volume may be bound again, and the data of its earlier claim is not the new one's.
@@ -89,9 +92,11 @@ struct Manifest {
   std::vector<std::string> excluded = {};  // the uids of the volumes that have opted out
   std::vector<Entry> deleted = {};         // the last copies of deleted claims
   std::vector<Omission> omitted = {};
-  std::vector<std::string> notes = {};  // on the data outside claims
   std::vector<std::string> risks = {};  // why the backup may not help; each is a finding
+  std::vector<UnsavedPlace> unsaved = {};
 
+  // The number of volumes and places that are neither saved as of one instant nor opted out.
+  std::int64_t problems() const;
   api::Json to_json() const;
   static Result<Manifest> from_json(const api::Json& json);
   // The same without the API objects.

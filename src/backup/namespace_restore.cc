@@ -11,6 +11,7 @@
 #include "mk/api/editors/corev1.h"
 #include "mk/api/record.h"
 #include "mk/api/resource.h"
+#include "mk/api/volume_matching.h"
 #include "mk/base/strings.h"
 #include "mk/base/utf8.h"
 #include "object_rules.h"
@@ -211,12 +212,47 @@ class NamespaceRestore {
     if (served.qualified() != resource)
       co_return Error(Reason::kConflict, "its kind now belongs to " + served.qualified());
     const bool gives_access = stage >= ObjectStage::kCustom || served == api::resources::kRoleBindings;
-    if (!gives_access || first_missing_.empty() || restore_.spec.skips_checks)
+    std::string obstacle = gives_access && !first_missing_.empty() ? "it waits for " + first_missing_ : "";
+    if (obstacle.empty() && !restore_.spec.skips_checks) {
+      MK_CO_ASSIGN(obstacle, co_await why_host_path_differs(served, saved));
+    }
+    if (obstacle.empty() || restore_.spec.skips_checks)
       co_return co_await restore_object(restore_, served, saved);
     MK_CO_ASSIGN(const api::Object present,
                  co_await run_.find(served, api::Key(restore_.target, std::string(saved.name()))));
     if (present) co_return Restored{true, kObjectExists};
-    co_return Error(Reason::kConflict, "it waits for " + first_missing_);
+    co_return Error(Reason::kConflict, obstacle);
+  }
+
+  // No backup has the files of a hostPath, so a workload must find those that it had, and a copy must not.
+  rt::Task<Result<std::string>> why_host_path_differs(api::Gvr resource, api::Object saved) {
+    using namespace api::places;
+    if (std::ranges::count(Site::sources(), resource) == 0) co_return "";
+    Site::Lists lists{{resource.resource, {saved}}};
+    const auto is_written = [](const Place& each) {
+      return each.kind == Place::Kind::kHostPath && each.is_written;
+    };
+    if (const Site alone(lists);
+        alone.workloads().empty() || std::ranges::none_of(alone.workloads()[0].places, is_written))
+      co_return "";
+    for (const api::Gvr& each : {api::resources::kNodes, api::volume::kClaims, api::volume::kVolumes}) {
+      MK_CO_ASSIGN(auto items, co_await run_.list(each));
+      lists[each.resource] = std::move(items);
+    }
+    const Site site(std::move(lists));
+    const Workload& workload = site.workloads().front();
+    for (const Place& place : workload.places) {
+      if (!is_written(place)) continue;
+      if (restore_.target != saved.ns())
+        co_return fmt::format("it would write to the {} of the original; --skip-checks allows that",
+                              place.text());
+      if (const std::string node = site.stray_node(workload, place); !node.empty() && !place.is_opted_out)
+        co_return fmt::format(
+            "no backup has its {}, and it may start on node {} without those files; "
+            "--skip-checks allows that",
+            place.text(), node);
+    }
+    co_return "";
   }
 
   rt::Task<Result<void>> attach_owners(std::string resource, api::Object saved) {

@@ -29,6 +29,7 @@ void take_outcome(Entry& entry, const restic::Outcome& outcome, const std::strin
   entry.paused_ms = outcome.paused_ms;
   entry.is_sparse = outcome.is_sparse;
   entry.warning = outcome.warning;
+  entry.mounts = outcome.mounts;
 }
 
 // The entries that a node saves in one job: its images, or its volumes of one namespace. No pod spans two.
@@ -99,12 +100,19 @@ rt::Task<> save_batch(const Run& run, Catalog catalog, std::vector<Entry*> entri
     const bool may_be_new =
         found.ok() && api::is_ready_node(found->node) && !earlier.contains(entry->repository);
     const auto ready = may_be_new ? co_await run.blocking(std::move(ensure)) : ok();
+    // An upload that was interrupted is continued.
+    if (saved_last_time(earlier, *entry) == nullptr)
+      entry->saved_bytes = co_await run.blocking(
+          [catalog, name = entry->repository] { return catalog.destination().bytes_of(name); });
+    if (const auto last = earlier.find(entry->repository); last != earlier.end())
+      entry->saved_bytes = std::max(entry->saved_bytes, last->second.bytes);
     if (ready.ok()) asked.push_back(with_offer(*entry, earlier));
     if (!ready.ok()) std::exchange(entry, nullptr)->fail(ready.error());
   }
   std::erase(entries, nullptr);
   const std::string began = run.now();
-  const restic::NodeJob job{.action = restic::NodeJob::Action::kSave, .seconds = limit.length.count()};
+  restic::NodeJob job{.action = restic::NodeJob::Action::kSave, .seconds = limit.length.count()};
+  job.room = co_await run.blocking([catalog] { return catalog.destination().room(); });
   auto outcomes = co_await run.on_node(node, job, std::move(asked), catalog.destination());
   for (std::size_t i = 0; i < entries.size(); ++i) {
     if (outcomes[i].cause == ErrorCause::kOutOfTime && !outcomes[i].error.empty())

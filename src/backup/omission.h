@@ -37,4 +37,23 @@ struct Omission {
   }
 };
 
+// A place that is no volume, and that a backup lacks although it has not opted out.
+struct UnsavedPlace {
+  std::string subject = {}, reason = {};
+  std::string command = {}, condition = {};    // the advice
+  std::string opt_out = {};                    // a command, if the advice is another
+  std::string ns = {}, claim = {}, node = {};  // each is empty if it does not apply
+
+  static void fields(auto&& field) {
+    field("subject", &UnsavedPlace::subject);
+    field("reason", &UnsavedPlace::reason);
+    field("command", &UnsavedPlace::command);
+    field("condition", &UnsavedPlace::condition);
+    field("optOut", &UnsavedPlace::opt_out);
+    field("namespace", &UnsavedPlace::ns);
+    field("claim", &UnsavedPlace::claim);
+    field("node", &UnsavedPlace::node);
+  }
+};
+
 }  // namespace mk::backup

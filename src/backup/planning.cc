@@ -52,6 +52,8 @@ class Planner {
 
   rt::Task<Result<volumes::Plan>> plan() {
     MK_CO_TRY(spec_.check());
+    MK_CO_ASSIGN(auto lists, co_await run_.list_site());
+    site_ = api::places::Site(std::move(lists));
     MK_CO_TRY(co_await (spec_.is_move()                         ? plan_move()
                         : spec_.type == OperationType::kRestore ? plan_restore()
                                                                 : plan_undelete()));
@@ -95,6 +97,11 @@ class Planner {
     MK_CO_ASSIGN(const auto outcomes, co_await examine(node, std::move(needs)));
     for (const restic::Outcome& outcome : outcomes) {
       if (!outcome.error.empty()) object("node " + node + ": " + outcome.error);
+      if (!outcome.mounts.empty() && !spec_.is_move())
+        object(
+            fmt::format("the file systems that are mounted inside volume {} at {} would go to the trash with "
+                        "it; unmount them first",
+                        outcome.volume, join(outcome.mounts, ", ")));
       if (outcome.has_no_trash)
         note("volume " + outcome.volume + " has the retention 0, so its present data is deleted at once");
     }
@@ -118,44 +125,15 @@ class Planner {
     needs_[item.node].push_back(std::move(need));
   }
 
-  // Returns a directory of mk, such as a destination, that would go to the trash with the volume's, or "".
-  rt::Task<Result<std::string>> enclosed_directory(api::Object volume, api::Object node) {
-    const instance::Options& options = run_.server.options;
-    const bool is_here = node.name() == snapshots::node_name_of(options);
-    std::vector<std::string> paths;
-    if (is_here) {
-      paths = options.backup_destinations;
-      for (const std::string& each : options.backup_destinations)
-        paths.insert(paths.end(), {each + "/site", each + "/volumes", each + "/images"});
-      paths.insert(paths.end(), {options.data_dir, options.snapshot_dir, options.paths().agent(),
-                                 options.paths().store(), options.paths().tls()});
-    }
-    paths.emplace_back(node.annotation(kLocalPathFolder));
-    MK_CO_ASSIGN(const auto records, co_await read_records(run_, false));
-    for (const DestinationRecord& each : records)
-      if (!is_here && each.server == node.name()) paths.push_back(each.address);
-    // A destination may hang, so links are followed only for the rare volumes that are likely to hold one.
-    const bool resolves =
-        is_here && (volume.label(kLocalPathNode).empty() || !volume.annotation(kHoldsBackups).empty());
-    co_return co_await run_.blocking([paths, resolves, own = volumes::directory_of(volume)] {
-      const auto normal = [resolves](const std::string& path) {
-        return (std::filesystem::path(resolves ? real_path(path) : path) / "").lexically_normal().string();
-      };
-      for (const std::string& path : paths)
-        if (path.starts_with('/') && !own.empty() && normal(path).starts_with(normal(own))) return path;
-      return std::string();
-    });
-  }
-
   // Another pod that uses the directory would continue to write to it in the trash.
   rt::Task<Result<void>> check_exclusive(api::Object volume) {
     MK_CO_ASSIGN(const api::Object node, co_await run_.find_node(data_node(volume)));
-    MK_CO_ASSIGN(const auto others, co_await run_.list(kVolumes));
-    MK_CO_ASSIGN(const auto pods, co_await run_.list(api::resources::kPods));
     if (!node) co_return ok();
-    MK_CO_ASSIGN(const std::string enclosed, co_await enclosed_directory(volume, node));
-    const std::string other =
-        enclosed.empty() ? volumes::other_user_of(volume, node, others, pods) : "mk in " + enclosed;
+    MK_CO_ASSIGN(const std::string enclosed, co_await enclosed_directory(run_, volume, node));
+    const std::string other = enclosed.empty()
+                                  ? volumes::other_user_of(volume, node, site_.all("persistentvolumes"),
+                                                           site_.host_path_users(node))
+                                  : "mk in " + enclosed;
     if (other.empty()) co_return ok();
     co_return Error(
         Reason::kConflict,
@@ -187,6 +165,8 @@ class Planner {
       return each.status().phase() != corev1::PersistentVolumePhase::kBound;
     });
     MK_CO_ASSIGN(auto pods, co_await run_.list(api::resources::kPods, spec_.ns));
+    for (const api::places::Workload& each : site_.workloads())
+      if (each.object.ns() == spec_.ns) pods.insert(pods.end(), each.stand_ins.begin(), each.stand_ins.end());
     // A mirrored volume gets a copy on the old node too, so the others can stay there.
     const auto moved = mirrors ? std::vector{volume} : volumes::sharing_a_pod(volume, bound, pods);
     for (const api::Object& each : moved) MK_CO_TRY(co_await add_moved(each, target));
@@ -194,8 +174,8 @@ class Planner {
       return api::has_ended(pod) || pod.deleting() ||
              std::ranges::none_of(moved, [&pod](const api::Object& each) { return uses_volume(pod, each); });
     });
-    if (pods.empty())
-      note("no pod uses the claim, so mk moves no other claim of its workload, and checks no pod");
+    if (pods.empty()) note("no workload uses the claim, so mk moves no other claim, and checks no pod");
+    MK_CO_TRY(co_await check_host_paths(moved, from));
     if (mirrors) check_copy_usable(pods, target);
     if (!mirrors) MK_CO_TRY(co_await check_pods_follow(pods, bound, target));
     MK_CO_TRY(co_await check_images(pods, from));
@@ -225,8 +205,37 @@ class Planner {
     MK_CO_ASSIGN(const auto measured, co_await examine(item.from, {question}));
     if (!measured.empty())
       item.bytes = std::clamp<std::int64_t>(measured.front().bytes, 0, std::int64_t{1} << 50);
+    if (!measured.empty() && !measured.front().mounts.empty())
+      object(fmt::format("{} would lose the file systems that are mounted inside it at {}", item.subject(),
+                         join(measured.front().mounts, ", ")));
+    if (api::places::is_adopted(volume))
+      note(fmt::format("the directory {} stays on node {}, and claim {} no longer uses it",
+                       volumes::directory_of(volume), item.from, key.str()));
     need_room(item, mirrors ? api::mirror::as_mirrored(volume) : placed, target);
     plan_.items.push_back(std::move(item));
+    co_return ok();
+  }
+
+  // A hostPath that is only read may be on both nodes.
+  rt::Task<Result<void>> check_host_paths(std::vector<api::Object> moved, std::string from) {
+    constexpr std::size_t kPlacesMax = 50;
+    std::vector<api::places::Gap> left = site_.left_behind(moved);
+    if (left.size() > kPlacesMax) {
+      object(fmt::format("its workloads have {} hostPath volumes, which do not move", left.size()));
+      co_return ok();
+    }
+    for (const auto& [workload, place, nodes] : left) {
+      if (!place->is_written && place->kind == api::places::Place::Kind::kHostPath) {
+        const restic::JobItem question{.path = place->name};
+        MK_CO_ASSIGN(const auto source, co_await examine(from, {question}));
+        MK_CO_ASSIGN(const auto target, co_await examine(spec_.node, {question}));
+        if (source.empty() || target.empty() || !source.front().has_files || target.front().has_files)
+          continue;
+      }
+      object(fmt::format(
+          "{} would lose its {}, whose files stay on node {}; replace it with a claim from `mk volume adopt`",
+          workload->subject(), terminal_text(place->text()), from));
+    }
     co_return ok();
   }
 
@@ -243,7 +252,8 @@ class Planner {
     std::erase_if(neighbours,
                   [&](const api::Object& pod) { return api::has_ended(pod) || node_of(pod) != spec_.node; });
     const bool is_prepared = std::ranges::any_of(pods, [&](const api::Object& pod) {
-      return node_of(pod).empty() && volumes::why_unfit(pod, target, neighbours).empty();
+      return node_of(pod).empty() && !pod.uid().empty() &&
+             volumes::why_unfit(pod, target, neighbours).empty();
     });
     for (const api::Object& pod : pods) {
       std::string why = is_prepared ? "" : volumes::why_unfit(pod, target, neighbours);
@@ -459,6 +469,7 @@ class Planner {
   const Run& run_;
   client::Client& admin_;
   const volumes::OperationSpec spec_;
+  api::places::Site site_;
   volumes::Plan plan_;
   std::set<std::string> objections_;
   std::map<std::string, std::vector<restic::JobItem>> needs_;  // by node
@@ -468,6 +479,34 @@ class Planner {
 
 rt::Task<Result<volumes::Plan>> make_plan(const Run& run, volumes::OperationSpec spec) {
   co_return co_await Planner(run, std::move(spec)).plan();
+}
+
+rt::Task<Result<std::string>> enclosed_directory(const Run& run, api::Object volume, api::Object node) {
+  const instance::Options& options = run.server.options;
+  const bool is_here = node.name() == snapshots::node_name_of(options);
+  std::vector<std::string> paths;
+  if (is_here) {
+    paths = options.backup_destinations;
+    for (const std::string& each : options.backup_destinations)
+      paths.insert(paths.end(), {each + "/site", each + "/volumes", each + "/images"});
+    paths.insert(paths.end(), {options.data_dir, options.snapshot_dir, options.paths().agent(),
+                               options.paths().store(), options.paths().tls()});
+  }
+  paths.emplace_back(node.annotation(kLocalPathFolder));
+  MK_CO_ASSIGN(const auto records, co_await read_records(run, false));
+  for (const DestinationRecord& each : records)
+    if (!is_here && each.server == node.name()) paths.push_back(each.address);
+  // A destination may hang, so links are followed only for the rare volumes that are likely to hold one.
+  const bool resolves = is_here && (volume.label(kLocalPathNode).empty() || api::places::is_adopted(volume) ||
+                                    !volume.annotation(kHoldsBackups).empty());
+  co_return co_await run.blocking([paths, resolves, own = volumes::directory_of(volume)] {
+    const auto normal = [resolves](const std::string& path) {
+      return (std::filesystem::path(resolves ? real_path(path) : path) / "").lexically_normal().string();
+    };
+    for (const std::string& path : paths)
+      if (path.starts_with('/') && !own.empty() && normal(path).starts_with(normal(own))) return path;
+    return std::string();
+  });
 }
 
 rt::Task<Result<void>> check_free(const Run& run, volumes::OperationSpec spec, api::Object volume) {

@@ -207,6 +207,11 @@ std::vector<std::string> copies_outside_trash(const Entry& entry, const std::vec
                                               const std::vector<api::Object>& nodes) {
   const auto own = std::ranges::find(all, entry.uid, &api::Object::uid);
   TrashSearch found;
+  const api::Object saved(entry.volume_object.is_object() ? entry.volume_object : api::JsonObject());
+  if (const auto path = saved.annotation(api::places::kAdopted); own == all.end() && !path.empty())
+    found.doubts.push_back(
+        fmt::format("the backup of {} is of {}, and its directory {} on node {} may have newer data",
+                    entry.subject(), entry.time, path, entry.node));
   if (own == all.end())
     for (const api::Object& node : nodes)
       look_at_leftovers(node, {volumes::OperationType::kRestore, entry.ns, entry.claim}, {}, {}, found);
@@ -293,6 +298,11 @@ ChosenBackup requested_part(Manifest manifest, const volumes::OperationSpec& req
       out.missing.emplace_back(entry).error =
           fmt::format("backup {} lacks it: {}", out.manifest.number, entry.error);
   std::erase_if(entries, [](const Entry& entry) { return entry.snapshot.empty(); });
+  for (const UnsavedPlace& each : out.manifest.unsaved)
+    if (request.node.empty() ? each.ns == request.ns && (request.claim.empty() || each.claim == request.claim)
+                             : each.node == request.node)
+      out.notes.push_back(
+          fmt::format("{}: backup {} lacks {}", each.subject, out.manifest.number, each.reason));
   if (!request.node.empty()) return out;
   for (const Omission& each : out.manifest.omitted) {
     if (each.ns != request.ns || (!request.claim.empty() && each.claim != request.claim)) continue;
@@ -500,7 +510,9 @@ rt::Task<Result<Missing>> mark_missing(const Run& run, Manifest manifest, std::s
   for (const api::Object& volume : volumes) {
     const auto saved = by_owner.find(entry_of(volume).owner());
     // A volume that has opted out, or that had no data yet, gets an empty directory.
-    const bool is_excluded = std::ranges::count(manifest.excluded, volume.uid()) > 0;
+    // An adopted directory is no cache, so its pods wait.
+    const bool is_excluded =
+        std::ranges::count(manifest.excluded, volume.uid()) > 0 && !api::places::is_adopted(volume);
     const bool starts_empty = volume.label(kLocalPathNode).empty()
                                   ? is_excluded && api::mirror::record_of(volume)
                                   : is_excluded || volume.annotation(kLocalPathData).empty();

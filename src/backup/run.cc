@@ -144,6 +144,15 @@ rt::Task<Result<std::vector<api::Object>>> Run::list(api::Gvr resource, std::str
   co_return std::move(listed.items);
 }
 
+rt::Task<Result<api::places::Site::Lists>> Run::list_site() const {
+  api::places::Site::Lists out;
+  for (const api::Gvr& each : api::places::Site::sources()) {
+    MK_CO_ASSIGN(auto items, co_await list(each));
+    out[each.resource] = std::move(items);
+  }
+  co_return out;
+}
+
 rt::Task<Result<api::Object>> Run::find(api::Gvr resource, api::Key key) const {
   auto found = co_await server.admin.get(std::move(resource), std::move(key));
   if (!found.ok() && found.error().is(Reason::kNotFound)) co_return api::Object();
@@ -185,9 +194,11 @@ rt::Task<std::vector<restic::Outcome>> Run::on_node(std::string node, restic::No
   job.pause_seconds = options.backup_pause_seconds;
   job.kib_per_second = destination.is_temporary() ? 0 : options.backup_bandwidth;
   job.memory_mib = options.backup_memory;
-  for (const Entry& entry : entries)
+  for (const Entry& entry : entries) {
     job.items.push_back({entry.volume, entry.repository, destination.password_of(entry.repository),
                          entry.snapshot, entry.is_sparse, entry.fingerprint, entry.trash_entry, entry.bytes});
+    job.items.back().saved_bytes = entry.saved_bytes;
+  }
   std::map<std::string, restic::Outcome> outcomes;
   const auto followed =
       co_await follow_node(*this, node, std::move(job), entries, destination.store(), outcomes);

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "catalog.h"
+#include "mk/api/places.h"
 #include "mk/api/resource.h"
 #include "mk/backup/service.h"
 #include "mk/base/ids.h"
@@ -48,6 +49,7 @@ struct Run {
   std::string now() const;
   rt::Task<Result<Catalog>> open_catalog(std::string address) const;
   rt::Task<Result<std::vector<api::Object>>> list(api::Gvr resource, std::string ns = "") const;
+  rt::Task<Result<api::places::Site::Lists>> list_site() const;
   // An empty object if there is none.
   rt::Task<Result<api::Object>> find(api::Gvr resource, api::Key key) const;
   rt::Task<Result<api::Object>> find_node(std::string_view name) const {

@@ -19,6 +19,7 @@
 #include "selection.h"
 #include "site_files.h"
 #include "spare_files.h"
+#include "unsaved_places.h"
 
 namespace mk::backup {
 namespace {
@@ -149,6 +150,7 @@ class Saving {
     const std::string began = run_.now();
     MK_CO_TRY(co_await read_previous());
     MK_CO_TRY(co_await retain_enclosing_volumes(run_, catalog_.destination()));
+    MK_CO_TRY(co_await assign_host_directories(run_));
     MK_CO_TRY(co_await prepare());
     MK_CO_TRY(co_await run_.blocking([parent = parent_] { return parent.remove(); }));
     MK_CO_TRY(co_await save_cluster(run_, directory_));
@@ -170,6 +172,7 @@ class Saving {
         std::erase(record_.unfinished, entry.repository);
     carry_forward(manifest_, previous_);
     omit_empty_entries(manifest_);
+    MK_CO_TRY(co_await add_unsaved_mounts(run_, manifest_));
 
     manifest_.time = began;
     MK_CO_ASSIGN(manifest_.site, co_await site_id(run_));

@@ -3,25 +3,25 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <array>
 
 #include "mk/api/mirror.h"
+#include "mk/api/pod_placement.h"
 #include "mk/api/pods.h"
 #include "mk/api/resource.h"
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
+#include "mk/base/advice_steps.h"
 #include "mk/base/strings.h"
-#include "mk/base/terminal_text.h"
-#include "mk/base/utf8.h"
 #include "stored_objects.h"
+#include "unsaved_places.h"
 
 namespace mk::backup {
 namespace {
 
 using namespace api::volume;
 namespace corev1 = api::corev1;
+using api::places::Site;
 
-constexpr std::size_t kHostPathNotesMax = 20, kHostPathShownMax = 200;
 // A manifest has the objects of each claim, and must stay readable whatever one tenant creates.
 constexpr std::size_t kNamespaceClaimsMax = 2000;
 
@@ -53,7 +53,8 @@ Omission not_included(const Entry& entry, const api::Object& volume, const std::
     return omission_of(entry, Omission::Kind::kNotIncluded, std::move(reason), std::move(command));
   };
   if (is_host_directory(volume))
-    return omission(fmt::format("its PersistentVolume needs the label {}, or the annotation {}=false",
+    return omission(fmt::format("several nodes may have its directory, so its PersistentVolume needs the "
+                                "label {}, or the annotation {}=false",
                                 kBackupNode, kBackup),
                     fmt::format("mk kubectl label pv {} {}={}", entry.volume, kBackupNode,
                                 users.size() == 1 ? *users.begin() : "NODE"));
@@ -65,50 +66,70 @@ Omission not_included(const Entry& entry, const api::Object& volume, const std::
 }
 
 // What the annotation mk.io/backup says.
-enum class Choice { kUnset, kInclude, kOptOut, kInvalid };
+enum class BackupWish { kUnset, kInclude, kOptOut, kInvalid };
 
-Choice choice_of(const api::Object& object) {
+BackupWish choice_of(const api::Object& object) {
   const std::string value = object ? to_lower(object.annotation(kBackup)) : "";
-  if (value.empty()) return Choice::kUnset;
-  if (value == "true") return Choice::kInclude;
-  return value == "false" ? Choice::kOptOut : Choice::kInvalid;
+  if (value.empty()) return BackupWish::kUnset;
+  if (value.starts_with("except ")) return BackupWish::kUnset;
+  if (value == "true") return BackupWish::kInclude;
+  return value == "false" ? BackupWish::kOptOut : BackupWish::kInvalid;
 }
 
 // The choice of the volume, or else of its class. A tenant can write neither.
-rt::Task<Result<Choice>> choice_of_administrator(const Run& run, api::Object volume) {
+rt::Task<Result<BackupWish>> choice_of_administrator(const Run& run, api::Object volume) {
   const std::string name = class_of(volume);
-  if (choice_of(volume) != Choice::kUnset || name.empty()) co_return choice_of(volume);
+  if (choice_of(volume) != BackupWish::kUnset || name.empty()) co_return choice_of(volume);
   MK_CO_ASSIGN(const api::Object storage_class, co_await run.find(kClasses, api::Key("", name)));
   co_return choice_of(storage_class);
 }
 
-rt::Task<Result<void>> select_volume(const Run& run, api::Object volume, ClaimNodes& claim_nodes,
-                                     Manifest& manifest) {
+// A namespace can only opt out, and its claims and their volumes can overrule it.
+BackupWish choice_for(const Site& site, const api::Object& volume, const api::Object& claim,
+                      BackupWish of_administrator) {
+  if (choice_of(claim) != BackupWish::kUnset) return choice_of(claim);
+  const api::Object space =
+      site.find("namespaces", "", corev1::PersistentVolume(volume).spec().claim_ref().ns());
+  return choice_of(volume) == BackupWish::kUnset && api::places::opts_out(space) ? BackupWish::kOptOut
+                                                                                 : of_administrator;
+}
+
+api::Object claim_of(const Site& site, const api::Object& volume) {
+  const auto reference = corev1::PersistentVolume(volume).spec().claim_ref();
+  const api::Object out = site.find("persistentvolumeclaims", reference.ns(), reference.name());
+  return out && refers_to(volume, out) ? out : api::Object();
+}
+
+bool belongs_to_system(const api::Object& volume) {
+  const auto source = corev1::PersistentVolume(volume).spec().host_path();
+  return source && !api::places::may_hold_data(source);
+}
+
+rt::Task<Result<void>> select_volume(const Run& run, const Site& site, api::Object volume,
+                                     ClaimNodes& claim_nodes, Manifest& manifest) {
   Entry entry = entry_of(volume);
-  api::Object claim;
-  if (!entry.claim.empty()) {
-    MK_CO_ASSIGN(claim, co_await run.find(kClaims, api::Key(entry.ns, entry.claim)));
-  }
-  if (claim && !refers_to(volume, claim)) claim = {};
-  MK_CO_ASSIGN(const Choice of_administrator, co_await choice_of_administrator(run, volume));
-  const Choice choice = choice_of(claim) != Choice::kUnset ? choice_of(claim) : of_administrator;
+  const api::Object claim = claim_of(site, volume);
+  MK_CO_ASSIGN(const BackupWish of_administrator, co_await choice_of_administrator(run, volume));
+  const BackupWish choice = choice_for(site, volume, claim, of_administrator);
   const bool is_mirrored = !volume.annotation(api::mirror::kRecord).empty();
   // A backup without such a volume is incomplete, unless the volume has opted out.
-  const bool is_expected =
-      !entry.node.empty() || choice == Choice::kInclude || is_mirrored || !volume.label(kBackupNode).empty();
+  const bool is_expected = !entry.node.empty() || choice == BackupWish::kInclude || is_mirrored ||
+                           !volume.label(kBackupNode).empty();
   if (!claim && (!is_expected || is_external(volume))) co_return ok();
   const std::set<std::string> users =
       claim ? claim_nodes[entry.ns + "/" + entry.claim] : std::set<std::string>();
-  if (choice == Choice::kOptOut) {
+  if (choice == BackupWish::kOptOut) {
     if (is_expected) manifest.excluded.push_back(entry.uid);
     // Without its claim, which may have opted in, the volume counts as deleted.
     if (claim)
       manifest.omitted.push_back(omission_of(entry, Omission::Kind::kOptedOut, std::string(kOptedOut)));
     co_return ok();
   }
-  entry.is_external = of_administrator == Choice::kInclude && is_external(volume);
+  entry.is_external = of_administrator == BackupWish::kInclude && is_external(volume);
   if (!is_expected && !entry.is_external) {
-    manifest.omitted.push_back(not_included(entry, volume, users));
+    manifest.omitted.push_back(belongs_to_system(volume) ? omission_of(entry, Omission::Kind::kEmpty,
+                                                                       "it shows files of the node's system")
+                                                         : not_included(entry, volume, users));
     co_return ok();
   }
   entry.volume_object = stored_volume(volume);
@@ -123,51 +144,14 @@ rt::Task<Result<void>> select_volume(const Run& run, api::Object volume, ClaimNo
     entry.error = "it is being restored or moved";
   } else if (!volume.label(kBackupNode).empty() && users.size() > users.count(entry.node)) {
     // Each node has its own directory at a hostPath.
-    manifest.notes.push_back(
-        fmt::format("{} is also used on another node than {}, whose directory is not saved", entry.subject(),
-                    entry.node));
+    manifest.unsaved.push_back(
+        {entry.subject(),
+         fmt::format("its directory on other nodes than {}, where pods use it too", entry.node),
+         AdviceStep::on_cluster("mk kubectl get pods -o wide -n {}", {entry.ns}).command,
+         "then keep its pods on one node", "", entry.ns, entry.claim});
   }
   manifest.entries.push_back(std::move(entry));
   co_return ok();
-}
-
-bool may_hold_data(corev1::HostPathVolumeSource source) {
-  const std::string path = std::string(source.path()) + "/";
-  const std::string_view type = source.type().text();
-  constexpr std::array kVolatile{"/dev/", "/proc/", "/sys/", "/run/", "/var/run/"};
-  return (type.empty() || type.starts_with("Directory")) &&
-         std::ranges::none_of(kVolatile, [&path](const char* each) { return path.starts_with(each); });
-}
-
-std::set<std::string_view> written_volumes(corev1::Pod pod) {
-  std::set<std::string_view> out;
-  for (const auto containers : {pod.spec().init_containers(), pod.spec().containers()})
-    for (const auto container : containers)
-      for (const auto mount : container.volume_mounts())
-        if (!mount.read_only()) out.insert(mount.name());
-  return out;
-}
-
-std::vector<std::string> host_path_notes(const std::vector<api::Object>& pods) {
-  std::set<std::string> found;
-  bool has_more = false;
-  for (const api::Object& pod : pods) {
-    if (api::has_ended(pod)) continue;
-    const auto written = written_volumes(pod);
-    for (const auto volume : corev1::Pod(pod).spec().volumes()) {
-      if (!volume.host_path() || !written.contains(volume.name()) || !may_hold_data(volume.host_path()))
-        continue;
-      found.insert(fmt::format("pods of namespace {} can write to the hostPath {}, which is not saved",
-                               pod.ns(),
-                               terminal_text(utf8_head(volume.host_path().path(), kHostPathShownMax))));
-      if (found.size() <= kHostPathNotesMax) continue;
-      found.erase(std::prev(found.end()));
-      has_more = true;
-    }
-  }
-  std::vector<std::string> out(found.begin(), found.end());
-  if (has_more) out.emplace_back("pods can write to further hostPath directories, which are not saved");
-  return out;
 }
 
 }  // namespace
@@ -193,24 +177,49 @@ Entry entry_of(const api::Object& volume) {
   return out;
 }
 
+rt::Task<Result<void>> assign_host_directories(const Run& run) {
+  MK_CO_ASSIGN(auto lists, co_await run.list_site());
+  const Site site(std::move(lists));
+  ClaimNodes claim_nodes = nodes_of_claims(site.all("pods"));
+  for (const api::Object& volume : site.all("persistentvolumes")) {
+    const api::Object claim = claim_of(site, volume);
+    if (!claim || !is_host_directory(volume) || !data_node(volume).empty() || belongs_to_system(volume) ||
+        !volume.annotation(api::mirror::kRecord).empty())
+      continue;
+    MK_CO_ASSIGN(const auto of_administrator, co_await choice_of_administrator(run, volume));
+    // Without an affinity, the directory is wherever its pods run.
+    std::set<std::string> nodes;
+    for (const api::Object& node : site.all("nodes"))
+      if (api::is_usable_on(volume, node)) nodes.emplace(node.name());
+    if (nodes.size() > 1) nodes = claim_nodes[claim.key().str()];
+    if (nodes.size() != 1 || choice_for(site, volume, claim, of_administrator) == BackupWish::kOptOut)
+      continue;
+    api::Draft<corev1::PersistentVolume> change;
+    change.metadata().uid().set(volume.uid());
+    change.metadata().labels()[kBackupNode].set(*nodes.begin());
+    (void)co_await run.merge(kVolumes, volume.key(),
+                             change.patch());  // Otherwise the backup names the volume.
+  }
+  co_return ok();
+}
+
 rt::Task<Result<Manifest>> select_entries(const Run& run) {
   Manifest out;
-  MK_CO_ASSIGN(const auto nodes, co_await run.list(api::resources::kNodes));
-  for (const api::Object& node : nodes) out.entries.push_back(images_of(node));
-  MK_CO_ASSIGN(const auto volumes, co_await run.list(kVolumes));
-  MK_CO_ASSIGN(const auto pods, co_await run.list(api::resources::kPods));
-  out.notes = host_path_notes(pods);
-  ClaimNodes claim_nodes = nodes_of_claims(pods);
+  MK_CO_ASSIGN(auto lists, co_await run.list_site());
+  const Site site(std::move(lists));
+  for (const api::Object& node : site.all("nodes")) out.entries.push_back(images_of(node));
+  ClaimNodes claim_nodes = nodes_of_claims(site.all("pods"));
   std::map<std::string, std::size_t> counts;
-  for (const api::Object& volume : volumes) {
+  for (const api::Object& volume : site.all("persistentvolumes")) {
     const std::size_t before = out.entries.size();
-    MK_CO_TRY(co_await select_volume(run, volume, claim_nodes, out));
+    MK_CO_TRY(co_await select_volume(run, site, volume, claim_nodes, out));
     if (out.entries.size() == before || ++counts[out.entries.back().ns] <= kNamespaceClaimsMax) continue;
     Entry& surplus = out.entries.back();
     surplus.error = fmt::format("a backup saves at most {} claims of a namespace", kNamespaceClaimsMax);
     surplus.volume_object = api::JsonObject();
     if (!surplus.claim_object.is_null()) surplus.claim_object = api::JsonObject();
   }
+  add_unsaved_places(site, out);
   co_return out;
 }
 
@@ -230,6 +239,8 @@ rt::Task<> annotate_volumes(const Run& run, const Manifest& manifest) {
     // The cause may have the output of a hook, so only the finding gives it.
     const bool is_torn = entry.error.empty() && !entry.inconsistency.empty();
     by_uid[entry.uid][kNotSaved] = is_torn ? "its backup is not consistent; see `mk doctor`" : entry.error;
+    if (entry.error.empty() && !is_torn && !entry.mounts.empty())
+      by_uid[entry.uid][kNotSaved] = "its backup lacks the file system at " + entry.mounts.front();
     if (entry.error.empty()) by_uid[entry.uid][kLastBackup] = entry.time;
   }
   const auto volumes = (co_await run.list(kVolumes)).value_or(std::vector<api::Object>());

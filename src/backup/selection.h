@@ -7,6 +7,9 @@ namespace mk::backup {
 // Annotation of a volume whose directory has held a destination.
 inline constexpr std::string_view kHoldsBackups = "mk.io/holds-backups";
 
+// Gives each bound `local` or hostPath volume the label kBackupNode, if its node is beyond doubt.
+rt::Task<Result<void>> assign_host_directories(const Run& run);
+
 // What the next backup should hold. An entry without an error is to be saved by its node.
 rt::Task<Result<Manifest>> select_entries(const Run& run);
 

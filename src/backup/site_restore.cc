@@ -188,6 +188,8 @@ Result<void> restore_site_from(instance::Options& options, const Choice& choice,
   for (const Omission& each : manifest.omitted)
     if (each.kind != Omission::Kind::kEmpty)
       fmt::print("warning: {}: the backup lacks it: {}\n", each.subject(), each.reason);
+  for (const UnsavedPlace& each : manifest.unsaved)
+    fmt::print("warning: {}: the backup lacks {}\n", each.subject, each.reason);
   for (const Entry& entry : manifest.entries) {
     if (entry.is_external && !entry.snapshot.empty())
       fmt::print("warning: {}: {}\n", entry.subject(), why_not_in_place(entry));

@@ -190,6 +190,12 @@ void Status::add_problems(const DestinationStatus& destination, api::Seconds sta
     if (each.kind == Omission::Kind::kNotIncluded)
       add(each.volume, {each.subject(), "VolumeNotSaved", "the last backup lacks it: " + each.reason,
                         Advice::decision(parse_advice(each.command).steps, "")});
+  for (const UnsavedPlace& each : last->unsaved)
+    add(each.subject + each.reason,
+        {each.subject, "VolumeNotSaved",
+         "the last backup lacks " + each.reason +
+             (each.opt_out.empty() ? "" : ". If that needs no backup, run `" + each.opt_out + "`"),
+         Advice::decision(parse_advice(each.command).steps, each.condition)});
 }
 
 Status::Problems Status::problems(api::Seconds started, api::Seconds now) const {

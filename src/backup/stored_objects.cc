@@ -4,6 +4,7 @@
 #include <set>
 
 #include "mk/api/mirror.h"
+#include "mk/api/places.h"
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
 #include "mk/volumes/placement.h"
@@ -42,6 +43,9 @@ api::Json stored_volume(const api::Object& volume) {
   for (const std::string_view key : {kLocalPathFolder, kLocalPathQuota, volumes::kTrashRetention})
     if (const auto value = volume.find_annotation(key))
       out.metadata().annotations()[key].set(value->substr(0, kStoredPathBytes));
+  if (api::places::is_adopted(volume))
+    out.metadata().annotations()[api::places::kAdopted].set(
+        volumes::directory_of(volume).substr(0, kStoredPathBytes));
   if (is_host_directory(volume))
     (spec.local() ? out.spec().local().path() : out.spec().host_path().path())
         .set(volumes::directory_of(volume).substr(0, kStoredPathBytes));

@@ -4,6 +4,7 @@
 
 #include "mk/api/editors/corev1.h"
 #include "mk/api/mirror.h"
+#include "mk/api/places.h"
 #include "mk/api/pods.h"
 #include "mk/api/record.h"
 #include "mk/api/resource.h"
@@ -86,6 +87,23 @@ api::Object with_inheritance(corev1::Node own, corev1::Node replaced, api::stora
   return out.finish();
 }
 
+// The pods of the replaced server must not start on empty directories, whichever node gets them.
+rt::Task<Result<void>> mark_lost_host_paths(const Run& run, api::Object replaced) {
+  using namespace api::places;
+  MK_CO_ASSIGN(const auto nodes, co_await run.list(api::resources::kNodes));
+  for (const api::Object& node : nodes) {
+    api::Draft<corev1::Node> change;
+    bool has_changed = false;
+    for (const auto& [key, value] : corev1::Node(replaced).metadata().annotations()) {
+      if (!key.starts_with(kHostPathRecord) || node.find_annotation(key)) continue;
+      change.metadata().annotations()[key].set(fmt::format("{}{}", kLostMachine, recorded_path(value)));
+      has_changed = true;
+    }
+    if (has_changed) MK_CO_TRY(co_await run.merge(api::resources::kNodes, node.key(), change.patch()));
+  }
+  co_return ok();
+}
+
 // The Node is created before its kubelet starts, so that the scheduler never sees it without its taints.
 rt::Task<Result<void>> inherit_node(const Run& run, api::Key key) {
   using api::resources::kNodes;
@@ -97,7 +115,7 @@ rt::Task<Result<void>> inherit_node(const Run& run, api::Key key) {
   MK_CO_ASSIGN(const api::Object own, co_await run.find(kNodes, blank.key()));
   const api::Object heir = with_inheritance(own ? own : blank, replaced, drivers);
   MK_CO_TRY(co_await (own ? run.update(kNodes, heir) : run.create(kNodes, "", heir)));
-  co_return ok();
+  co_return co_await mark_lost_host_paths(run, replaced);
 }
 
 // The scheduler places the new pod, unless the author of the old one has set its node.

@@ -101,7 +101,7 @@ Result<std::string> parse_until(std::string text) {
   return rt::format_time(rt::WallTime(instant.time_since_epoch()));
 }
 
-// Omissions do not change the exit code, because no administrator has included those claims.
+// Omissions do not change the exit code, because repeating the command would not save them.
 void print_omissions(const api::Json& result) {
   for (const api::Json& each : api::list(result, "omitted")) {
     const auto text = [&each](std::string_view key) { return one_line(api::str(each, key)); };
@@ -110,6 +110,9 @@ void print_omissions(const api::Json& result) {
     fmt::print("{} {}: {}\n", text("kind") == "NotIncluded" ? "NOT saved:" : "skipped", subject,
                text("reason"));
   }
+  for (const api::Json& each : api::list(result, "unsaved"))
+    fmt::print("NOT saved: {}: {}\n", one_line(api::str(each, "subject")),
+               one_line(api::str(each, "reason")));
   for (const std::string& note : api::strings(result, "notes")) fmt::print("note: {}\n", terminal_text(note));
 }
 

@@ -92,10 +92,9 @@ const std::vector<Command> kCommands{
      nodes,
      {{"remove NAME [--lost]",
        "drains an agent, a server or a witness, ends its membership, and revokes its node's certificates"}},
-     {"lost", "accept-data-loss", "kubeconfig", "context", "data-dir", "config"},
+     {"lost", "delete-emptydir-data", "accept-data-loss", "kubeconfig", "context", "data-dir", "config"},
      "NAME is a node, or an ID or an address that `mk members` shows. Leave mk running on the machine. The "
-     "command refuses to lose the quorum or the only copy of data, and continues where it was interrupted. "
-     "It deletes the data in emptyDir volumes."},
+     "command refuses to lose the quorum or the only copy of data, and continues where it was interrupted."},
     {"members",
      "manage the servers of the cluster",
      members,
@@ -150,6 +149,7 @@ const std::vector<Command> kCommands{
      volumes,
      {{"list", "lists the local and mirrored volumes with their nodes and last backup", kTextOrJson},
       {"list --deleted", "lists the data in the trash of all nodes", kTextOrJson},
+      {"adopt NS/CLAIM NODE PATH", "makes a claim of a directory on that node, and changes no file"},
       {"purge ID", "deletes an entry of the trash for good"},
       {"purge NS/CLAIM", "deletes all entries of that claim"},
       {"move NS/CLAIM NODE", "moves a local-path volume to another node"},

@@ -56,6 +56,7 @@ const std::vector<HelpTopic>& help_topics() {
       {"backup ls", {"shop/db /uploads --number 12"}, "at number"},
       {"backup get", {"shop/db /uploads/logo.png logo.png"}, "at number"},
       {"volume list", {"", "--deleted"}},
+      {"volume adopt", {"shop/photos till /srv/photos"}},
       {"volume purge", {"shop/db"}},
       {"volume move", {"shop/db till --dry-run"}, "dry-run skip-checks"},
       {"volume undelete", {"shop/db --as db-old"}, "id in-place as to-namespace dry-run skip-checks"},

@@ -24,7 +24,7 @@ namespace {
 constexpr const char* kSystemSecrets = "/api/v1/namespaces/kube-system/secrets";
 
 struct RemovalFlags {
-  bool is_lost = false, accepts_data_loss = false;
+  bool is_lost = false, accepts_data_loss = false, deletes_empty_dirs = false;
 };
 
 // What the cluster still has of a machine.
@@ -112,11 +112,15 @@ Result<void> MachineRemoval::run() {
 }
 
 Result<NodeContents> MachineRemoval::read_contents() const {
-  NodeContents out{machine_.node, {}, {}, {}};
-  MK_ASSIGN(out.nodes, list_objects(kubeconfig_, "/api/v1/nodes"));
-  MK_ASSIGN(out.volumes, list_objects(kubeconfig_, "/api/v1/persistentvolumes"));
-  MK_ASSIGN(out.pods, list_objects(kubeconfig_, "/api/v1/pods?fieldSelector=spec.nodeName%3D" +
-                                                    url_encode(machine_.node)));
+  api::places::Site::Lists lists;
+  for (const api::Gvr& each : api::places::Site::sources()) {
+    MK_ASSIGN(lists[each.resource],
+              list_objects(kubeconfig_, fmt::format("/{}/{}/{}", each.group.empty() ? "api" : "apis",
+                                                    each.api_version(), each.resource)));
+  }
+  NodeContents out{machine_.node, lists["nodes"], lists["persistentvolumes"], lists["pods"]};
+  std::erase_if(out.pods, [this](api::corev1::Pod pod) { return pod.spec().node_name() != machine_.node; });
+  out.site = api::places::Site(std::move(lists));
   return out;
 }
 
@@ -154,16 +158,21 @@ Result<void> MachineRemoval::empty_node() {
   if (!has_node || flags_.is_lost) return ok();
   const std::string path = "/api/v1/nodes/" + url_encode(machine_.node);
   MK_TRY(ask_server(kubeconfig_, Question{"PATCH", path, R"({"spec": {"unschedulable": true}})"}));
+  // Until the cordon, the node could get new pods and volumes. During the drain, a replica could fall behind.
+  MK_ASSIGN(const NodeContents cordoned, read_contents());
+  MK_TRY(check_sole_copies(cordoned, answers));
   if (answers) MK_TRY(drain());
-  // Until the cordon, the node could get new volumes. During the drain, a replica could fall behind.
   MK_ASSIGN(const NodeContents after, read_contents());
   return check_sole_copies(after, answers);
 }
 
 Result<void> MachineRemoval::check_sole_copies(const NodeContents& contents, bool answers) {
   std::vector<SoleCopy> copies = sole_copies(contents);
+  if (flags_.deletes_empty_dirs)
+    std::erase_if(copies, [](const SoleCopy& each) { return each.is_empty_dir; });
   const bool is_gone = flags_.is_lost && !answers;
   if (copies.empty() || is_gone || flags_.accepts_data_loss) {
+    std::erase_if(copies, [](const SoleCopy& each) { return each.is_empty_dir; });
     abandoned_ = std::move(copies);
     return ok();
   }
@@ -176,6 +185,7 @@ Result<void> MachineRemoval::check_sole_copies(const NodeContents& contents, boo
 
 Result<void> MachineRemoval::drain() const {
   print_step(fmt::format("moving the pods of {} to other nodes", machine_.node));
+  // check_sole_copies() has refused the emptyDir volumes that are on a disk, unless the owner gives them up.
   std::vector<std::string> words{"drain", machine_.node, "--ignore-daemonsets", "--delete-emptydir-data",
                                  "--timeout=10m"};
   if (flags_.accepts_data_loss) words.emplace_back("--force");
@@ -233,8 +243,11 @@ int nodes(std::vector<std::string> arguments) {
   flags.flags()
       .boolean("lost", removal.is_lost,
                "the machine is broken or stolen: do not wait for its pods, and rotate the join tokens")
-      .boolean("accept-data-loss", removal.accepts_data_loss,
-               "go on although the machine has the only copy of a volume, a pod or a pushed image");
+      .boolean("delete-emptydir-data", removal.deletes_empty_dirs,
+               "go on although pods lose the files in their emptyDir volumes")
+      .boolean(
+          "accept-data-loss", removal.accepts_data_loss,
+          "go on although the machine has the only copy of a volume, a hostPath, a pod or a pushed image");
   const Invocation call = read_invocation("node", flags, std::move(arguments));
   if (call.exit_code) return *call.exit_code;
   if (call.operands[0].empty()) return refuse_usage("node", "NAME is empty");

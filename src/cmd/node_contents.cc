@@ -12,6 +12,7 @@
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/advice_steps.h"
+#include "mk/base/strings.h"
 #include "mk/volumes/ephemeral.h"
 
 namespace mk::cmd {
@@ -60,7 +61,12 @@ bool is_pinned(const NodeContents& contents, const api::Object& volume) {
 // A hostPath volume without an affinity has its files wherever its pod runs.
 bool has_files_of_own_pod(const NodeContents& contents, const api::Object& volume) {
   const auto spec = api::corev1::PersistentVolume(volume).spec();
-  if (!spec.host_path() || spec.node_affinity()) return false;
+  if (!api::places::differs_by_node(volume)) return false;
+  for (const api::places::Workload& workload : contents.site.workloads())
+    for (const api::Object& pod : workload.stand_ins)
+      if (api::volume::uses_volume(pod, volume) &&
+          contents.site.nodes_for(workload).contains(contents.name) && api::volume::data_node(volume).empty())
+        return true;
   for (const api::Object& pod : contents.pods)
     for (const auto each : api::corev1::Pod(pod).spec().volumes())
       if (pod.ns() == spec.claim_ref().ns() &&
@@ -113,31 +119,41 @@ std::optional<SoleCopy> sole_volume(const NodeContents& contents, const api::Obj
   return out;
 }
 
-// These hold devices, sockets, and settings that every machine has.
-bool is_system_path(std::string_view path) {
-  const std::string directory = std::string(path) + "/";
-  return std::ranges::any_of(std::array{"/dev/", "/proc/", "/sys/", "/run/", "/var/run/", "/etc/localtime/",
-                                        "/etc/timezone/", "/etc/machine-id/"},
-                             [&directory](const char* each) { return directory.starts_with(each); });
+// The next pod on another node would find an empty directory there. No node has a record of a workload that
+// has not run since an earlier release, so its directory may be on any node that it may use.
+std::optional<SoleCopy> sole_host_path(const NodeContents& contents, const api::places::Workload& workload,
+                                       const api::places::Place& place) {
+  if (place.kind != api::places::Place::Kind::kHostPath || !place.is_written) return std::nullopt;
+  if (workload.kind == "daemonset" && place.is_opted_out) return std::nullopt;  // an agent's state
+  const std::set<std::string> holders = contents.site.nodes_with(workload, place);
+  if (!(holders.empty() ? contents.site.nodes_for(workload) : holders).contains(contents.name))
+    return std::nullopt;
+  const std::string claim =
+      fmt::format("{}/{}", workload.object.ns(), api::places::claim_name_for(workload, place));
+  return SoleCopy{
+      fmt::format("the {} of {}", place.text(), workload.subject()),
+      holders.empty()
+          ? "no pod has used it lately, so look whether this node has its files"
+          : fmt::format("run {}, put that claim in place of the hostPath, and move the claim",
+                        quoted_command("mk volume adopt {} {} {}", {claim, contents.name, place.name})),
+      ""};
 }
 
-// The pod's successor on another node would find an empty directory there.
-std::string_view written_host_path(api::corev1::PodSpec spec) {
-  for (const auto volume : spec.volumes()) {
-    if (!volume.host_path() || is_system_path(volume.host_path().path())) continue;
-    for (const auto container : spec.containers())
-      for (const auto mount : container.volume_mounts())
-        if (mount.name() == volume.name() && !mount.read_only()) return volume.host_path().path();
-  }
-  return "";
+std::optional<SoleCopy> sole_empty_dirs(const api::Object& pod) {
+  if (!is_evicted(pod) || pod.deleting()) return std::nullopt;
+  std::set<std::string> names;
+  for (const auto volume : api::corev1::Pod(pod).spec().volumes())
+    for (const api::places::Place& place : api::places::places_of(pod, volume))
+      if (place.kind == api::places::Place::Kind::kEmptyDir && place.is_written) names.insert(place.name);
+  if (names.empty()) return std::nullopt;
+  return SoleCopy{
+      fmt::format("the emptyDir {} of the pod {}", join({names.begin(), names.end()}, ", "), pod.key().str()),
+      "if nobody needs those files, add --delete-emptydir-data", "", true};
 }
 
 std::optional<SoleCopy> sole_pod(const api::Object& object) {
   const api::corev1::Pod pod(object);
   if (!is_evicted(object) || object.deleting()) return std::nullopt;
-  if (const std::string_view path = written_host_path(pod.spec()); !path.empty())
-    return SoleCopy{fmt::format("the directory {}, to which the pod {} writes", path, object.key().str()),
-                    "copy the directory to another node, and move the pod there", ""};
   if (!api::drain_marks(pod).is_unmanaged) return std::nullopt;
   return SoleCopy{fmt::format("the pod {}, which no controller would create again", object.key().str()),
                   "if nobody needs it, run " +
@@ -156,7 +172,11 @@ std::vector<SoleCopy> sole_copies(const NodeContents& node) {
   for (const api::Object& volume : node.volumes)
     if (auto copy = sole_volume(node, volume)) out.push_back(std::move(*copy));
   for (const api::Object& pod : node.pods)
-    if (auto copy = sole_pod(pod)) out.push_back(std::move(*copy));
+    for (auto copy : {sole_pod(pod), sole_empty_dirs(pod)})
+      if (copy) out.push_back(std::move(*copy));
+  for (const api::places::Workload& workload : node.site.workloads())
+    for (const api::places::Place& place : workload.places)
+      if (auto copy = sole_host_path(node, workload, place)) out.push_back(std::move(*copy));
   return out;
 }
 

@@ -82,12 +82,14 @@ TEST_CASE("a pod holds up the removal if it would not come back, or not with its
     cmd::NodeContents contents = till_and_shop();
     const std::string owners = owner.empty() ? "" : "{controller: true, kind: " + owner + "}";
     contents.pods = {described("{metadata: {name: p, namespace: a, ownerReferences: [" + owners +
-                               "]}, spec: {volumes: [{name: v, hostPath: {path: " + path +
+                               "]}, spec: {nodeName: till, volumes: [{name: v, hostPath: {path: " + path +
                                "}}], containers: [{volumeMounts: [{name: v, readOnly: " + read_only +
                                "}]}]}}")};
+    contents.site = api::places::Site({{"pods", contents.pods}, {"nodes", contents.nodes}});
     return only_rescue(contents);
   };
-  CHECK_THAT(rescue_of("ReplicaSet", "/srv/photos", "false"), Catch::Contains("copy the directory"));
+  CHECK_THAT(rescue_of("ReplicaSet", "/srv/photos", "false"),
+             Catch::Contains("mk volume adopt a/p-photos till /srv/photos"));
   CHECK_THAT(rescue_of("", "/srv/photos", "true"), Catch::Contains("delete pod --namespace a p`"));
   CHECK(rescue_of("ReplicaSet", "/srv/photos", "true").empty());
   CHECK(rescue_of("ReplicaSet", "/dev/ttyUSB0", "false").empty());
@@ -107,4 +109,32 @@ TEST_CASE("a hostPath volume is on the node of its pod, and an ephemeral one goe
       "{metadata: {namespace: a, name: web, ownerReferences: [{kind: ReplicaSet, controller: true}]}, "
       "spec: {volumes: [{name: d, persistentVolumeClaim: {claimName: b}}]}}")};
   CHECK_THAT(only_rescue(contents), Catch::Contains("copy its data"));
+}
+
+TEST_CASE("the hostPath of a workload without pods holds up the removal of a node that may have it") {
+  const auto copies_with = [](const std::string& holder) {
+    cmd::NodeContents contents = till_and_shop();
+    for (api::Object& node : contents.nodes)
+      if (node.name() == holder)
+        node = described("{metadata: {name: " + holder + ", annotations: {host-path.mk.io/1: 'id:/srv/x'}}}");
+    const api::Object job = described(
+        "{metadata: {namespace: a, name: j}, spec: {jobTemplate: {spec: {template: {spec: {volumes: [{name: "
+        "v, "
+        "hostPath: {path: /srv/x}}], containers: [{volumeMounts: [{name: v}]}]}}}}}}");
+    contents.site = api::places::Site({{"cronjobs", {job}}, {"nodes", contents.nodes}});
+    return cmd::sole_copies(contents).size();
+  };
+  CHECK(copies_with("till") == 1);
+  CHECK(copies_with("shop") == 0);
+  CHECK(copies_with("neither") == 1);
+}
+
+TEST_CASE("an emptyDir on a disk holds up the removal") {
+  const std::string medium = GENERATE("", "medium: Memory");
+  cmd::NodeContents contents = till_and_shop();
+  contents.pods = {
+      described("{metadata: {ownerReferences: [{kind: ReplicaSet, controller: true}]}, spec: {volumes: "
+                "[{name: v, emptyDir: {" +
+                medium + "}}], containers: [{volumeMounts: [{name: v}]}]}}")};
+  CHECK(only_rescue(contents).ends_with("--delete-emptydir-data") == medium.empty());
 }

@@ -38,10 +38,19 @@ Cells node_cells(const api::Json& node) {
                                   available / kGiB)};
 }
 
-Cells application_cells(const api::Json& each) {
+std::string data_cell(const api::Json& application, rt::WallTime now) {
+  const std::string_view state = api::str(application, "data.state");
+  const auto time = rt::parse_time(api::str(application, "data.time"));
+  if (state == "Saved" && time)
+    return "data saved " + api::human_duration((now - *time) / std::chrono::seconds(1)) + " ago";
+  if (state == "NotSaved") return "data NOT saved: " + cell(application, "data.place");
+  return state == "OptedOut" ? "data opted out of backups" : state == "Unknown" ? "backup unknown" : "";
+}
+
+Cells application_cells(const api::Json& each, rt::WallTime now) {
   return {cell(each, "namespace") + "/" + cell(each, "name"), cell(each, "state"),
           fmt::format("{}/{}", api::num(each, "ready"), api::num(each, "wanted")),
-          join(api::strings(each, "addresses"), ", ")};
+          join(api::strings(each, "addresses"), ", "), data_cell(each, now)};
 }
 
 Cells backup_cells(const api::Json& each, rt::WallTime now) {
@@ -99,7 +108,8 @@ std::string status_screen(const api::Json& status, rt::WallTime now) {
     out += fmt::format("{:<14}{}\n", title, text);
   };
   out += section("Servers", "servers", server_cells) + section("Nodes", "nodes", node_cells) +
-         section("Applications", "applications", application_cells);
+         section("Applications", "applications",
+                 [now](const api::Json& each) { return application_cells(each, now); });
   if (!api::list(status, "applications").empty() && !cell(status, "unknown.addresses").empty())
     line("", "their addresses are unknown: " + cell(status, "unknown.addresses"));
   if (const std::string ns = cell(status, "onlyNamespace"); !ns.empty())

@@ -80,6 +80,19 @@ int list_volumes(const KubeconfigChoice& kubeconfig, bool is_json) {
   return 0;
 }
 
+int adopt_directory(const KubeconfigChoice& kubeconfig, const std::vector<std::string>& operands) {
+  const api::Key claim = claim_key(operands[0]);
+  const auto adopted = run_backup_job(kubeconfig, "adopt",
+                                      {{"namespace", claim.ns},
+                                       {"claim", claim.name},
+                                       {"node", operands[1]},
+                                       {"path", api::text(operands[2])}});
+  if (!adopted.ok()) return fail("volume", adopted.error());
+  fmt::print("claim {} now has the directory {} on node {}\n", claim.str(),
+             terminal_text(api::str(*adopted, "path")), operands[1]);
+  return 0;
+}
+
 struct OperationFlags {
   mk::volumes::OperationSpec spec;
   bool is_dry_run = false;
@@ -133,6 +146,7 @@ int volumes(std::vector<std::string> arguments) {
     return refuse_usage("volume", "only move and undelete take that flag");
   if (is_deleted) return list_deleted_volumes(flags.kubeconfig(), call.is_json);
   if (call.subcommand == "purge") return purge_deleted_volumes(flags.kubeconfig(), call.operands[0]);
+  if (call.subcommand == "adopt") return adopt_directory(flags.kubeconfig(), call.operands);
   if (call.subcommand == "list") return list_volumes(flags.kubeconfig(), call.is_json);
   const api::Key claim = claim_key(call.operands[0]);
   const auto done = call.subcommand == "verify"

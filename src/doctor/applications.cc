@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <ranges>
 
+#include "data_places.h"
 #include "facts.h"
 #include "mk/api/local_names.h"
 #include "mk/api/views/appsv1.h"
@@ -157,6 +158,7 @@ class PublishedServices {
 api::JsonArray applications_of(const Cluster& cluster) {
   std::map<std::string_view, PublishedServices> by_namespace;
   std::map<std::tuple<bool, std::string_view, std::string_view, std::string_view>, api::Json> sorted;
+  const auto data = data_of_workloads(cluster);
   const auto add = [&](const Object& workload, auto spec, std::int64_t ready, std::int64_t wanted) {
     const std::string_view ns = workload.ns();
     if (ns == "kube-system") return;
@@ -165,7 +167,8 @@ api::JsonArray applications_of(const Cluster& cluster) {
                         : ready >= wanted ? "Ready"
                         : ready > 0       ? "Partly unavailable"
                                           : "Unavailable";
-    sorted[{ready >= wanted, ns, workload.name(), workload.kind()}] = api::JsonObject{
+    api::Json& application = sorted[{ready >= wanted, ns, workload.name(), workload.kind()}];
+    application = api::JsonObject{
         {"kind", api::text(workload.kind())},
         {"namespace", api::text(ns)},
         {"name", api::text(workload.name())},
@@ -173,6 +176,8 @@ api::JsonArray applications_of(const Cluster& cluster) {
         {"ready", ready},
         {"wanted", wanted},
         {"addresses", api::texts(services.addresses_of(spec.template_().metadata().labels()).texts)}};
+    if (const auto found = data.find(cluster.subject_of(workload)); found != data.end())
+      api::set(application, "data", found->second);
   };
   for (const Object& each : cluster.all("deployments")) {
     const api::appsv1::Deployment view(each);

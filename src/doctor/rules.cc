@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "data_places.h"
 #include "mk/api/table.h"
 #include "mk/base/retried_work.h"
 #include "mk/base/strings.h"
@@ -47,8 +48,8 @@ std::vector<Finding> examine(const Cluster& cluster) {
   for (const Finding& each : of_machines)
     if (is_retried_work(each) && each.reason != kReconcileFailed) report.add(each, outages(each.about));
   if (!cluster.failure.empty()) return std::move(report).finish();
-  for (const auto rule :
-       {examine_nodes, examine_clocks, examine_requests, examine_storage, examine_mirror_pods})
+  for (const auto rule : {examine_nodes, examine_clocks, examine_requests, examine_storage, examine_places,
+                          examine_mirror_pods})
     add(rule(cluster));
   const Events warnings(cluster, "warnings");
   for (Rule* rule :

@@ -66,7 +66,7 @@ void examine_local_volumes(const Cluster& cluster, Findings& out) {
       out.push_back({about("node", node), "VolumeLeftOver",
                      "it keeps the data of volumes that no longer exist: " + excerpt(paths, kPathsMax),
                      inspect("mk kubectl get pv",
-                             "copy what you need from those directories on that machine, then delete them")});
+                             "keep a directory with `mk volume adopt`, or delete it on that machine")});
   }
   for (const Json& volume : items(cluster, "volumes")) {
     const auto node = entry(volume, "metadata.labels", kLocalPathNode);

@@ -50,3 +50,24 @@ TEST_CASE("A claim with a selector is told about the released volume of its pred
             "name: data}}, status: {phase: Released}}");
   CHECK_THAT(findings_of(cluster), Contains("v is Released") && Contains("mk kubectl patch"));
 }
+
+TEST_CASE("A workload that may leave the node of its files is reported", "[doctor]") {
+  const auto [source, selector, is_reported] = GENERATE(
+      table<std::string, std::string, bool>({{"hostPath: {path: /srv/x}", "", true},
+                                             {"hostPath: {path: /srv/x}", "host: one", false},
+                                             {"hostPath: {path: /srv/unused}", "", false},
+                                             {"persistentVolumeClaim: {claimName: c}", "", true},
+                                             {"persistentVolumeClaim: {claimName: c}", "host: one", false}}));
+  doctor::Cluster cluster;
+  add_items(cluster, "nodes",
+            "{metadata: {name: one, labels: {host: one}, annotations: {host-path.mk.io/1: 'id:/srv/x'}}}, "
+            "{metadata: {name: two}}");
+  add_items(cluster, "claims", "{metadata: {namespace: a, name: c, uid: u}, spec: {volumeName: v}}");
+  add_items(
+      cluster, "volumes",
+      "{metadata: {name: v}, spec: {hostPath: {path: /srv/y}, claimRef: {namespace: a, name: c, uid: u}}}");
+  add_items(cluster, "deployments",
+            "{metadata: {namespace: a, name: web}, spec: {template: {spec: {nodeSelector: {" + selector +
+                "}, volumes: [{name: v, " + source + "}], containers: [{volumeMounts: [{name: v}]}]}}}}");
+  CHECK((findings_of(cluster).find("DataOnOneNode") != std::string::npos) == is_reported);
+}

@@ -38,6 +38,7 @@ void bound_texts(Record& record) {
 
 JsonObject header_of(Outcome outcome) {
   bound_texts(outcome);
+  for (std::string& name : outcome.mounts) name = to_valid_utf8(name);
   JsonObject out = api::record::encode(outcome).get_object();
   out["type"] = "outcome";
   return out;
@@ -102,9 +103,11 @@ Result<JobMessage> decode_message(const Json& json, std::string body) {
       !has_plain_id(outcome.snapshot) || !has_plain_id(outcome.base))
     return malformed_message();
   bound_texts(outcome);
-  outcome.lost_files.resize(std::min(outcome.lost_files.size(), kLostNamesMax));
-  for (std::string& name : outcome.lost_files)
-    name = std::string(utf8_head(replace_all(terminal_text(name), "\n", " "), kLostNameMax));
+  for (auto* names : {&outcome.lost_files, &outcome.mounts}) {
+    names->resize(std::min(names->size(), kLostNamesMax));
+    for (std::string& name : *names)
+      name = std::string(utf8_head(replace_all(terminal_text(name), "\n", " "), kLostNameMax));
+  }
   return JobMessage(std::move(outcome));
 }
 

@@ -166,7 +166,9 @@ inline constexpr FindingReasonRow kFindingReasons[] = {
     {"VolumeBackupFailed", Severity::kCritical, "the last backup failed for one claim"},
     {"VolumeBackupInconsistent", Severity::kWarning, "the newest backup of a claim is not of one instant"},
     {"VolumeNotSaved", Severity::kWarning,
-     "a bound claim is [neither included nor opted out](backup.md#which-claims-are-saved)"},
+     "a place with data is [neither saved nor opted out](backup.md#which-places-are-saved)"},
+    {"DataOnOneNode", Severity::kWarning,
+     "a workload keeps data in [a directory of a node](storage.md#places), and may run on another"},
     {"RestoreWaiting", Severity::kWarning,
      "a [restore](storage.md#volume-operations) fails, and is repeated"},
     // Volumes

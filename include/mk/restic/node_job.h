@@ -31,6 +31,9 @@ struct JobItem {
   // Only for kExamine.
   std::string directory = {};  // where `bytes` must fit; without it, the node measures the volume
   std::vector<std::string> images = {};
+  std::string path = {};  // a path on the node to describe
+  // Only for kSave: how much of the volume the destination has already.
+  std::int64_t saved_bytes = 0;
 
   static void fields(auto&& field) {
     field("volume", &JobItem::volume);
@@ -43,6 +46,8 @@ struct JobItem {
     field("bytes", &JobItem::bytes);
     field("directory", &JobItem::directory);
     field("images", &JobItem::images);
+    field("path", &JobItem::path);
+    field("savedBytes", &JobItem::saved_bytes);
   }
 };
 
@@ -65,6 +70,7 @@ struct NodeJob {
   std::int64_t seconds = 0, memory_mib = 0;  // the limits of a kSave; 0: any time, and half of the memory
   std::string destination = {};              // of a direct job; it must be one of that server's settings
   bool is_partial = false;                   // A download leaves out the files that are damaged.
+  std::int64_t room = 0;                     // the bytes that a kSave may add to the destination; 0: unknown
 
   // The action is sent as a number.
   static void fields(auto&& field) {
@@ -78,6 +84,7 @@ struct NodeJob {
     field("memoryMiB", &NodeJob::memory_mib);
     field("destination", &NodeJob::destination);
     field("partial", &NodeJob::is_partial);
+    field("room", &NodeJob::room);
   }
 };
 
@@ -106,6 +113,10 @@ struct Outcome {
   // These describe `error`, or else `inconsistency`.
   ErrorCause cause = ErrorCause::kNone;
   std::string summary = {};  // the text without the commands and the output of hooks, if it has any
+  std::vector<std::string> mounts = {};  // the other file systems in the volume, relative to it
+  // These describe the item's `path`.
+  std::string real_path = {};
+  bool is_directory = false, has_files = false;
 
   static Outcome failure(std::string volume, const Error& error) {
     return {.volume = std::move(volume), .error = error.message(), .cause = cause_of(error)};
@@ -132,6 +143,10 @@ struct Outcome {
     field("warning", &Outcome::warning);
     field("cause", &Outcome::cause);
     field("summary", &Outcome::summary);
+    field("mounts", &Outcome::mounts);
+    field("realPath", &Outcome::real_path);
+    field("isDirectory", &Outcome::is_directory);
+    field("hasFiles", &Outcome::has_files);
   }
 };
 

@@ -27,6 +27,7 @@ struct VolumeJob {
   std::string current = {};  // the volume whose progress is reported
   std::vector<std::shared_ptr<void>> holds = {};
   std::map<dev_t, std::int64_t> planned_bytes = {};  // of the items that were examined
+  std::int64_t promised_bytes = 0;                   // of the request's room
   rt::MonoTime deadline = rt::MonoTime::max();
 
   void apply_limits();

@@ -1,18 +1,53 @@
 #include <fmt/core.h>
 
+#include <sys/stat.h>
 #include <algorithm>
 
 #include "backup/job.h"
+#include "backup/survey.h"
 #include "mk/base/disk_space.h"
+#include "mk/base/real_path.h"
+#include "mk/base/sys.h"
 #include "mk/host/disk_use.h"
 #include "mk/runtime/pushed_images.h"
 #include "mk/volumes/placement.h"
+#include "volumes/host_path_records.h"
 #include "volumes/local_directory.h"
 
 namespace mk::kubelet {
+namespace {
+
+// An error says why no volume may be made of the path. Blocking.
+restic::Outcome describe_path(const KubeletOptions& options, const restic::JobItem& item) {
+  restic::Outcome out{item.volume};
+  out.real_path = real_path(item.path);
+  struct stat info {};
+  out.is_directory = sys::stat(out.real_path, &info) == 0 && S_ISDIR(info.st_mode);
+  out.has_files = has_files_at(out.real_path);
+  const std::string data = real_path(options.data_dir.substr(0, options.data_dir.rfind('/')));
+  std::string own = enclosing_store(out.real_path + "/entry", options.data_dir);
+  for (const std::string& each : {data, options.data_dir, options.local_path_folder})
+    if (!each.empty() && api::places::lies_within(real_path(each), out.real_path)) own = each;
+  if (!own.empty()) out.error = "it overlaps with the files of mk in " + own;
+  if (const auto mounted = volumes::check_disk_mounted(out.real_path); !mounted.ok())
+    out.error = mounted.error().message();
+  return out;
+}
+
+// Blocking.
+std::vector<std::string> mounts_in(const LocalDirectory& directory) {
+  const auto opened = directory.open_directory();
+  return opened.ok() ? survey_tree(opened->get()).value_or(Survey()).mounts : std::vector<std::string>();
+}
+
+}  // namespace
 
 rt::Task<Result<void>> examine_item(VolumeJob& job, restic::JobItem item, restic::Outcome& outcome) {
   const KubeletOptions& options = job.context.options;
+  if (!item.path.empty()) {
+    outcome = co_await job.context.pool.run([options, item] { return describe_path(options, item); });
+    co_return ok();
+  }
   // A node gets a pushed image from the servers, whatever the pull policy.
   std::vector<runtime::PushedImage> pushed;
   if (!item.images.empty()) {
@@ -37,6 +72,8 @@ rt::Task<Result<void>> examine_item(VolumeJob& job, restic::JobItem item, restic
   if (is_own) {
     MK_CO_TRY(co_await job.hold(*volume));
     outcome.has_no_trash = trash_of(options).retention_of(*volume) == 0;
+    outcome.mounts = co_await job.context.pool.run(
+        [directory = LocalDirectory(options, *volume)] { return mounts_in(directory); });
     if (item.directory.empty())
       outcome.bytes = co_await job.context.pool.run(
           [path = volumes::directory_of(*volume)] { return disk_use(path).bytes; });

@@ -90,7 +90,10 @@ rt::Task<Result<void>> open_source(VolumeJob& job, Capture& capture) {
   const api::Object& volume = capture.volume;
   const bool is_new = !volume.label(api::volume::kLocalPathNode).empty() &&
                       volume.annotation(api::volume::kLocalPathData).empty();
-  const auto open = [directory = LocalDirectory(job.context.options, volume), is_new, mount = capture.mount,
+  const bool may_be_unused =
+      !volume.label(api::volume::kBackupNode).empty() && volume.annotation(api::volume::kLastBackup).empty();
+  const auto open = [directory = LocalDirectory(job.context.options, volume), is_new, may_be_unused,
+                     mount = capture.mount,
                      is_mirrored = api::mirror::record_of(volume).has_value()]() -> Result<UniqueFd> {
     if (!mount.empty()) {
       UniqueFd opened(sys::open(mount, O_RDONLY | O_DIRECTORY | O_CLOEXEC));
@@ -99,7 +102,9 @@ rt::Task<Result<void>> open_source(VolumeJob& job, Capture& capture) {
       if (!is_mounted_at(mount)) return Error(Reason::kNotFound, "it is not mounted at " + mount);
       return opened;
     }
-    if (!directory.has_data() && is_new) return UniqueFd();
+    if (!is_mirrored) MK_TRY(directory.check_disk());
+    if (!directory.has_data() && (is_new || (may_be_unused && directory.open_directory().ok())))
+      return UniqueFd();
     if (is_mirrored ? !file_exists(directory.path()) : !directory.has_data())
       return Error(Reason::kNotFound, "its directory " + directory.path() + " is missing or empty");
     return directory.open_directory();
@@ -134,6 +139,27 @@ rt::Task<Result<Survey>> survey_source(VolumeJob& job, const Capture& capture) {
   return job.context.pool.run([source = capture.source] { return survey_tree(source->get()); });
 }
 
+// An upload that fills the destination would fail the other volumes too.
+rt::Task<Result<void>> claim_room(VolumeJob& job, const Capture& capture, std::int64_t bytes) {
+  if (job.request.room == 0 || capture.is_unchanged()) co_return ok();
+  const std::int64_t left = job.request.room - job.promised_bytes;
+  std::int64_t needed = std::max<std::int64_t>(bytes - capture.item.saved_bytes, 0);
+  if (needed > left) {
+    const double share = co_await job.context.pool.run(
+        [source = capture.source, bytes] { return compressed_share(source->get(), bytes); });
+    needed = static_cast<std::int64_t>(static_cast<double>(needed) * share);
+  }
+  if (needed > left)
+    co_return restic::with_cause(
+        restic::ErrorCause::kNoSpace,
+        Error(Reason::kServiceUnavailable,
+              fmt::format("it needs about {} MiB, and the destination has room for {} MiB, so none of it was "
+                          "uploaded. Choose a larger destination, or opt it out with {}=false",
+                          needed >> 20, left >> 20, api::volume::kBackup)));
+  job.promised_bytes += needed;
+  co_return ok();
+}
+
 // The survey follows the copy's begin, so the copy notices each change that the survey has missed.
 rt::Task<Result<void>> begin_capture(VolumeJob& job, Capture& capture) {
   MK_CO_TRY(co_await open_source(job, capture));
@@ -148,6 +174,7 @@ rt::Task<Result<void>> begin_capture(VolumeJob& job, Capture& capture) {
   }
   MK_CO_ASSIGN(const Survey survey, co_await survey_source(job, capture));
   capture.fingerprint = survey.fingerprint;
+  capture.outcome.mounts = survey.mounts;
   capture.outcome.is_sparse = survey.hole_bytes > 0;
   if (survey.hole_bytes >= kHoleBytesReported &&
       (co_await job.context.pool.run(restic::installed_version)).value_or(0) < restic::kSparseVersion)
@@ -163,7 +190,7 @@ rt::Task<Result<void>> begin_capture(VolumeJob& job, Capture& capture) {
                     fmt::format("its sparse files have {} GiB of holes, which restic cannot read in the {} s "
                                 "that its namespace has (--backup-namespace-seconds)",
                                 survey.hole_bytes >> 30, seconds));
-  co_return ok();
+  co_return co_await claim_room(job, capture, survey.bytes);
 }
 
 void take_snapshot(restic::Outcome& outcome, const restic::Saved& saved) {

@@ -81,15 +81,17 @@ class NodeRemoval(unittest.TestCase):
         eventually(lambda: leaving.api.get(f"/api/v1/nodes/{name}/proxy/pods"), 30, "the kubelet")
 
         [remove] = section_blocks("servers.md", "Removing a machine")
+        self.assertIn("add --delete-emptydir-data", refusal(leaving, name))
         # A budget holds up the drain, and the owner interrupts the command.
         shell(leaving, "kubectl create poddisruptionbudget shop --selector app=shop --min-available 1")
         log = pathlib.Path(leaving.host.folder, "removal.log")
-        held = leaving.host.start(str(log), leaving.mk, "node", "remove", name, "--kubeconfig", leaving.kubeconfig)
+        held = leaving.host.start(str(log), leaving.mk, "node", "remove", name, "--delete-emptydir-data",
+                                  "--kubeconfig", leaving.kubeconfig)
         eventually(lambda: "disruption budget" in log.read_text(), 30, "the refused eviction")
         held.kill()
         self.assertEqual(roles(staying), ["leader", "voter"])
         shell(leaving, "kubectl delete poddisruptionbudget shop")
-        said = shell(leaving, remove.replace("till", name)).stdout
+        said = shell(leaving, remove.replace("till", name + " --delete-emptydir-data")).stdout
         self.assertRegex(said, r"(?s)evicted.*handing the leadership.*ending the membership.*revoking.*removed")
         self.assertEqual(leaving.server.wait(30), 1)
         staying.api.create(MAPS, {"metadata": {"name": "writable"}})

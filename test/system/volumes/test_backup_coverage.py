@@ -1,4 +1,4 @@
-"""A backup accounts for every claim, and saves the hostPath, NFS and CSI volumes that an administrator includes."""
+"""A backup accounts for every claim, and saves hostPath volumes and the NFS and CSI volumes that an administrator includes."""
 
 import glob
 import json
@@ -59,7 +59,7 @@ def restore_site(case, old, destination):
 
 
 class Claims(BackupCase):
-    def test_each_is_saved_or_opted_out_or_reported_and_a_host_path_can_be_included(self):
+    def test_each_is_saved_or_opted_out_or_reported(self):
         destination = self.directory()
         cluster = self.site(destination)
         photos, logs = (pathlib.Path(cluster.host.folder, name) for name in ("photos", "logs"))
@@ -71,14 +71,14 @@ class Claims(BackupCase):
                  shown={"hostPath": {"path": "/usr"}})
         cluster.mk_kubectl("annotate", "pvc", "share", "mk.io/backup=false")
         said = shell(cluster, "mk backup now").stdout
-        self.assertRegex(said, "NOT saved: claim default/photos: .*mk.io/backup-node")
+        self.assertIn("saved claim default/photos: 7 bytes", said)
         self.assertIn("skipped claim default/share: opted out", said)
-        self.assertRegex(said, f"note: .*hostPath {logs},")
+        self.assertRegex(said, f"NOT saved: pod default/album: its hostPath {logs} on node")
         self.assertNotIn("/usr", said)
-        self.assertEqual(states(cluster), {"photos": "NotSaved", "share": "OptedOut"})
+        self.assertEqual(states(cluster), {"photos": "Saved", "share": "OptedOut"})
 
         # A tenant can neither include a volume nor make the manifest large.
-        shell(cluster, cluster.wait_finding("VolumeNotSaved", "default/photos")["cure"])
+        cluster.mk_kubectl("annotate", "pod", "album", f"mk.io/backup=except {logs}")
         cluster.mk_kubectl("annotate", "--overwrite", "pvc", "share", "mk.io/backup=true")
         owners = [{"apiVersion": "shop.example/v1", "kind": "K", "name": f"{n:0200}", "uid": "u"} for n in range(500)]
         cluster.api.patch("merge", CLAIMS.format("default") + "/photos", {"metadata": {
@@ -107,8 +107,7 @@ class HostPathOfALostSite(BackupCase):
         (photos / "file").write_text("wedding")
         bind(old, "photos", {"hostPath": {"path": str(photos)}})
         bind(old, "other", {"hostPath": {"path": f"{photos}-other"}})
-        old.mk_kubectl("label", "pv", "photos", "mk.io/backup-node=" + old.host.name)
-        self.back_up(old)
+        self.assertIn("missing or empty", self.back_up(old, 1)["other"]["error"])
         shell(old, "mk backup restore --claim photos --as copy")
         self.assertEqual(pathlib.Path(self.volume(old, "copy")["spec"]["hostPath"]["path"], "file").read_text(), "wedding")
         (photos / "file").unlink()

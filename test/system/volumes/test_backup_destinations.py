@@ -122,7 +122,7 @@ class FullDisk(BackupCase):
         (self.path(cluster, "db") / "day").write_text("monday")
         (self.path(cluster, "films") / "film").write_bytes(os.urandom(90 * MIB))
         entries = self.back_up(cluster, 1)
-        self.assertIn("the destination is full", cluster.wait_finding("VolumeBackupFailed", "films")["what"])
+        self.assertIn("none of it was uploaded", cluster.wait_finding("VolumeBackupFailed", "films")["what"])
         self.assertNotIn("snapshot", entries["films"])
         self.assertEqual(cluster.host.run("sh", "-c", 'find "$0"/volumes/*films*/data -type f', destination).stdout, "")
         cluster.mk_kubectl("annotate", "pvc/films", "mk.io/backup=false")

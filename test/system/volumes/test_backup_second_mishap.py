@@ -299,7 +299,7 @@ class Outgrown(Case):
         self.back_up(cluster)
         big.write_bytes(os.urandom(125 * MIB))
         self.back_up(cluster, 1)
-        self.assertIn("volume claim default/db (0 MiB)", cluster.wait_finding("VolumeBackupFailed")["what"])
+        self.assertIn("none of it was uploaded", cluster.wait_finding("VolumeBackupFailed")["what"])
         self.assertLessEqual({1, 2, 3, 5}, set(self.numbers(cluster)))
         big.write_text("small again")
         self.back_up(cluster)

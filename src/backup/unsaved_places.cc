@@ -1,0 +1,101 @@
+#include "unsaved_places.h"
+
+#include <fmt/core.h>
+
+#include "mk/api/volume_backup.h"
+#include "mk/api/volume_matching.h"
+#include "mk/base/advice_steps.h"
+#include "mk/base/strings.h"
+#include "mk/base/terminal_text.h"
+#include "mk/base/utf8.h"
+#include "mk/volumes/placement.h"
+
+namespace mk::backup {
+namespace {
+
+using namespace api::places;
+
+// A manifest must stay readable whatever one tenant creates.
+constexpr std::size_t kNamespacePlacesMax = 20, kPlaceShownMax = 300;
+
+std::string shown_place(std::string_view text) {
+  return replace_all(terminal_text(utf8_head(text, kPlaceShownMax)), "\n", " ");
+}
+
+std::string opt_out_command(std::string_view kind, const api::Object& object, std::string_view place) {
+  constexpr std::size_t kValueMax = 2000;
+  const std::string value = fmt::format("{}={}", api::volume::kBackup, with_exception(object, place));
+  if (value.size() > kValueMax)
+    return AdviceStep::on_cluster("mk kubectl edit -n {} {} {}", {object.ns(), kind, object.name()}).command;
+  return AdviceStep::on_cluster("mk kubectl annotate --overwrite -n {} {} {} {}",
+                                {object.ns(), kind, object.name(), value})
+      .command;
+}
+
+UnsavedPlace describe_gap(const Gap& gap) {
+  const auto& [workload, place, nodes] = gap;
+  const std::string opt_out = opt_out_command(workload->kind, workload->object, place->name);
+  UnsavedPlace out{workload->subject(), "its " + shown_place(place->text()), opt_out,
+                   "only if it needs no backup. To save it, put a claim in its place"};
+  out.ns = workload->object.ns();
+  // A template alone may name any path, so mk offers only a directory that a pod was allowed to use.
+  if (nodes.empty() || place->name.size() > kPlaceShownMax) return out;
+  out.node = *nodes.begin();
+  out.reason += " on node " + out.node;
+  out.command = AdviceStep::on_cluster(
+                    "mk volume adopt {}/{} {} {}",
+                    {workload->object.ns(), claim_name_for(*workload, *place), *nodes.begin(), place->name})
+                    .command;
+  out.condition = "if that namespace may keep the directory. Then put the claim in place of the hostPath";
+  out.opt_out = opt_out;
+  return out;
+}
+
+}  // namespace
+
+void add_unsaved_places(const Site& site, Manifest& manifest) {
+  std::set<std::string, std::less<>> settled(manifest.excluded.begin(), manifest.excluded.end());
+  for (const Entry& entry : manifest.entries) settled.insert(entry.uid);
+  std::map<std::string_view, std::size_t> counts;
+  for (const Gap& gap :
+       site.gaps([&settled](const api::Object& volume) { return settled.contains(volume.uid()); }))
+    if (++counts[gap.workload->object.ns()] <= kNamespacePlacesMax)
+      manifest.unsaved.push_back(describe_gap(gap));
+  for (const auto& [ns, count] : counts)
+    if (count > kNamespacePlacesMax)
+      manifest.unsaved.push_back(
+          {fmt::format("namespace {}", ns),
+           fmt::format("{} further places of its workloads", count - kNamespacePlacesMax), "mk backup now",
+           "after you have settled the others"});
+}
+
+rt::Task<Result<void>> add_unsaved_mounts(const Run& run, Manifest& manifest) {
+  if (std::ranges::all_of(manifest.entries, [](const Entry& each) { return each.mounts.empty(); }))
+    co_return ok();
+  MK_CO_ASSIGN(auto lists, co_await run.list_site());
+  const Site site(std::move(lists));
+  const auto volume_of = [&site](const Entry& entry) {
+    return site.find("persistentvolumes", "", entry.volume);
+  };
+  std::set<std::string> saved;  // the nodes' names, each followed by a directory
+  for (const Entry& entry : manifest.entries)
+    saved.insert(entry.node + normal_path(volumes::directory_of(volume_of(entry))));
+  for (Entry& entry : manifest.entries) {
+    const api::Object volume = volume_of(entry),
+                      claim = site.find("persistentvolumeclaims", entry.ns, entry.claim);
+    std::erase_if(entry.mounts, [&](const std::string& each) {
+      return excepts(claim, each) || excepts(volume, each) ||
+             saved.contains(entry.node + normal_path(volumes::directory_of(volume) + "/" + each));
+    });
+    if (entry.mounts.empty()) continue;
+    manifest.unsaved.push_back(
+        {entry.subject(),
+         "the file systems that are mounted inside it at " + shown_place(join(entry.mounts, ", ")),
+         opt_out_command(claim ? "pvc" : "pv", claim ? claim : volume, join(entry.mounts, ",")),
+         "only if they need no backup. To save one, mount it elsewhere, and run `mk volume adopt` for it", "",
+         entry.ns, entry.claim, entry.node});
+  }
+  co_return ok();
+}
+
+}  // namespace mk::backup
