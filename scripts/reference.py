@@ -21,8 +21,8 @@ PAGES = ROOT / "docs"
 # Each key has its place and its meaning.
 USER_KEYS = {
     "mk.io/adopted": ("HelmChart annotation", "k3s installed it, and [no Job runs](k3s.md#helmcharts) until it changes"),
-    "mk.io/backup": ("annotation of a claim, a PersistentVolume or a class",
-                     "`false` leaves a volume out of backups, and `true` [includes](backup.md#which-claims-are-saved) one"),
+    "mk.io/backup": ("annotation of a claim, a PersistentVolume, a class, a workload or a namespace",
+                     "`false` or `except PATH` [opts out](backup.md#which-places-are-saved) of backups, and `true` includes"),
     "mk.io/backup-node": ("PersistentVolume label", "the node that backs up this `local` or `hostPath` volume"),
     "mk.io/default-time-zone": ("CronJob annotation", "`Local` or `UTC`: the [default time zone](workloads.md#cronjobs)"),
     "mk.io/ignore-annotations": ("Ingress annotation", "annotations that the [ingress controller](../ingress.md) may ignore"),
@@ -72,6 +72,9 @@ MANAGED_KEYS = {
     "mk.io/local-path-folder": ("Node annotation", "the base directory of local-path volumes"),
     "mk.io/local-path-data": ("PersistentVolume annotation",
                               "`present` or `missing`, as the node has found the directory; set `start-empty` to accept a loss"),
+    "mk.io/adopted": ("PersistentVolume annotation", "the directory that `mk volume adopt` has made it of"),
+    "mk.io/namespace-uid": ("PersistentVolume annotation", "the namespace whose claims may get its retained directory"),
+    "host-path.mk.io/": ("Node annotation", "followed by a digest: a machine's id, and a `hostPath` that a pod has written to"),
     "withheld.mk.io/": ("PersistentVolume annotation",
                         "followed by a node's name: another machine has taken that name; remove it to hand the volume over"),
     "mk.io/trash-retention": ("PersistentVolume annotation", "how long its data stays in the trash, such as `12h` or `0`"),
@@ -249,7 +252,7 @@ def key_table(keys: dict[str, tuple[str, str]]) -> str:
 
 
 def render(source: str) -> str:
-    keys = set(re.findall(r'"((?:[a-z]+\.)?mk\.io/(?!v\d)[a-z0-9-]+|withheld\.mk\.io/)"', source))
+    keys = set(re.findall(r'"((?:[a-z]+\.)?mk\.io/(?!v\d)[a-z0-9-]+|(?:withheld|host-path)\.mk\.io/)"', source))
     types = find_metric_types(source)
     require_descriptions(keys | set(types), {*USER_KEYS, *MANAGED_KEYS, *METRICS})
     return TEMPLATE.format(

@@ -612,13 +612,17 @@ class Guides(GuideCase):
 @fixture.long
 class Volumes(BackupCase):
     def test_storage(self):
-        """volumes/test_volume_operations.py creates the VolumeOperation, and other tests enforce quotas and mount NFS."""
-        (deploy, check, listing, delete, trash, undelete, move, second_disk, photos, limited, _, _,
+        """Other tests enforce quotas and mount NFS."""
+        (deploy, check, listing, adopt, delete, trash, undelete, move, second_disk, photos, limited,
          nfs) = page_blocks("storage.md")
         cluster = self.site(None)
         archive = import_busybox(cluster)
         self.assertTrue(follow(cluster, deploy + check).endswith("\nhello\n"))
         self.assertRegex(follow(cluster, listing), f"default/data +{cluster.host.name} +Bound")
+        library = pathlib.Path(self.directory(), "library").resolve()
+        library.mkdir()
+        follow(cluster, adopt.replace("shop /srv/library", f"{cluster.host.name} {library}"))
+        prints(cluster, listing, f"default/library +{cluster.host.name} +Bound")
         follow(cluster, delete)
         prints(cluster, trash, "default/data .* Deleted")
         follow(cluster, undelete + deploy)
@@ -629,7 +633,7 @@ class Volumes(BackupCase):
         pod = self.ready_pod(cluster, "app", node=agent.host.name)
         self.assertEqual(cluster.exec("default", pod, "cat", "/data/note.txt").stdout, "hello\n")
 
-        disk = pathlib.Path(self.directory(), "volumes")
+        disk = library.with_name("volumes")
         disk.mkdir()
         follow(cluster, second_disk.replace("/mnt/hdd/volumes", str(disk)) + photos + limited)
         cluster.api.create("/api/v1/namespaces/default/pods", fixture.pod(
@@ -644,7 +648,7 @@ class Volumes(BackupCase):
 
     def test_backup(self):
         """store/test_object_store.py runs the settings of S3."""
-        restart, password, now, leave_out, check, snapshot, _, read = page_blocks("backup.md")
+        restart, password, now, leave_out, check, snapshot, read = page_blocks("backup.md")
         [settings] = section_blocks("backup.md", "Turning backups on", "yaml")
         restore, undo, beside = section_blocks("recovery.md", "Restoring volumes from a backup")
         destination = self.directory()

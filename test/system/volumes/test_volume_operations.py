@@ -289,7 +289,7 @@ class Move(DatabaseCase):
         self.assertIn("would move claim default/wal", shell(cluster, f"mk volume move data {node} --dry-run").stdout)
         self.assertEqual((self.operations(), self.holds()), ([], []))
 
-        create, wait = section_blocks("storage.md", "Operations")
+        create, wait = section_blocks("reference/storage.md", "Creating an operation")
         shell(cluster, create, NODE=node)
         self.wait_phase("Stopping")
         self.assertIn("immutable", self.refusal(
