@@ -252,6 +252,17 @@ TEST_CASE("A Service without endpoints is a note if it is meant to have none", "
   CHECK(with("{app: other, role: replica}", pod("primary")) == Severity::kWarning);
 }
 
+TEST_CASE("A Service that publishes the cluster's DNS is told that there are no DNS pods", "[doctor]") {
+  const auto findings_for = [](const std::string& name, const std::string& spec) {
+    return doctor::examine(cluster_of("slices: []\npods: []\nservices: [{metadata: {name: " + name +
+                                      ", namespace: kube-system, OLD}, spec: {" + spec + "}}]"));
+  };
+  CHECK_THAT(findings_for("lan", "type: NodePort, selector: {k8s-app: kube-dns}").at(0).what,
+             Contains("mk has no DNS pods"));
+  CHECK_THAT(findings_for("kube-dns", "type: NodePort").at(0).what, Contains("mk has no DNS pods"));
+  CHECK_THAT(findings_for("other", "type: NodePort, selector: {app: x}").at(0).what, !Contains("DNS pods"));
+}
+
 TEST_CASE("A server's finding is read from an earlier, this and a later release", "[doctor]") {
   const auto read = [](const char* yaml) { return doctor::finding_from_json(api::parse_yaml(yaml).value()); };
   Finding earlier = read("{about: machine a, reason: DiskFull, what: w, cure: 'mk backup now    # later'}");

@@ -318,8 +318,7 @@ bool examine_published_dns(const Cluster& cluster, const Object& service, Report
   report.add(finding_about(
       cluster, service, "NoEndpoints",
       {"no endpoints: mk has no DNS pods, because the cluster's DNS is built into every node and answers "
-       "only "
-       "at the cluster IP of kube-dns",
+       "only at the cluster IP of kube-dns",
        inspect("mk config", "add the clients to routed-networks, and give them a route to that address")}));
   return true;
 }

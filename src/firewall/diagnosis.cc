@@ -35,6 +35,10 @@ std::string nftables_command(const ForeignChain& chain, const Traffic& traffic) 
       return fmt::format("nft '{} oifname \"{}*\" accept'", insert, kLinkPrefix);
     case Kind::kToPort:
       return fmt::format("nft '{} {} dport {} accept'", insert, traffic.protocol, traffic.port);
+    case Kind::kForwardedToPort:
+      return fmt::format(
+          "nft 'add rule {} {} {} ct status dnat meta l4proto {} ct original proto-dst {} accept'",
+          chain.table.family, chain.table.name, chain.name, traffic.protocol, traffic.port);
   }
   return "";
 }
@@ -76,6 +80,8 @@ std::string iptables_command(const ForeignChain& chain, const Traffic& traffic) 
     case Kind::kToPort:
       if (is_ufw) return fmt::format("ufw allow {}/{}", traffic.port, traffic.protocol);
       return fmt::format("{} -p {} --dport {} -j ACCEPT", insert, traffic.protocol, traffic.port);
+    case Kind::kForwardedToPort:
+      break;  // MK-ADMITTED precedes the default of iptables
   }
   return "";
 }
@@ -93,6 +99,7 @@ std::string describe(const Traffic& traffic) {
     case Kind::kToGate:
       return "the packets that this node sends to pods";
     case Kind::kToPort:
+    case Kind::kForwardedToPort:
       return fmt::format("port {}/{}", traffic.port, traffic.protocol);
   }
   return "";

@@ -117,7 +117,11 @@ class EdgeRules {
     out_.add("-i {} -j MARK --set-xmark 0/{:#x}", kNodeLink, kOutsideMark);
     out_.add("-i {} -j RETURN", kNodeLink);
     for (const char* tunnel : tunnels_) out_.add("-i {} -j RETURN", tunnel);
-    for (const std::string& card : host_.forwarding_cards) out_.add("-i {} -j RETURN", card);
+    if (!host_.returning_cards.empty()) out_.add("-j MARK --set-xmark 0/{:#x}", kReturnedMark);
+    for (const auto& [card, index] : host_.returning_cards)
+      out_.add("-i {} {} -j MARK --set-xmark {:#x}/{:#x}", card, is_held(), kReturnedMark,
+               kReturnedMark | kOutsideMark | kHeldMark);
+    if (!host_.returning_cards.empty()) out_.add("-m mark --mark {0:#x}/{0:#x} -j RETURN", kReturnedMark);
     for (const auto& [device, address] : host_.overlapping)
       out_.add("-i {} -d {} -j MARK --or-mark {:#x}", device, address.str(), kOutsideMark);
     out_.add("! -s {} -m addrtype --dst-type LOCAL -j MARK --or-mark {:#x}", cluster_, kOutsideMark);
@@ -167,6 +171,9 @@ class EdgeRules {
     if (!host_.uses_gate) return;
     out_.add("-i {} -m conntrack --ctstate DNAT -j ACCEPT", kNodeLink);
     out_.add("-m conntrack --ctstate DNAT --ctstatus CONFIRMED -j ACCEPT");
+    for (const auto& [card, index] : host_.returning_cards)
+      out_.add("-i {0} -m mark --mark {1:#x}/{1:#x} -m conntrack --ctstate DNAT -j ACCEPT", card,
+               kReturnedMark);
   }
 
   // These rules follow the firewall's own, and precede its default.

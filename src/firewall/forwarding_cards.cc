@@ -40,7 +40,9 @@ std::set<std::string> cards_of_denying_rules(std::string_view saved) {
   for (const SavedRule& rule : rules) {
     const auto words = split(rule.text, ' ');
     const auto option = std::ranges::find(words, "-i");
-    if (!denying.contains(rule.target) || option == words.end() || option + 1 == words.end()) continue;
+    const bool may_deny =
+        denying.contains(rule.target) || (rule.target == "RETURN" && denying.contains(rule.chain));
+    if (!may_deny || option == words.end() || option + 1 == words.end()) continue;
     const bool is_negated = option != words.begin() && *(option - 1) == "!";
     const std::string_view card = *(option + 1);
     if ((is_negated || forwarding.contains(rule.chain)) && card != "lo" && !is_own_interface(card))
@@ -49,13 +51,16 @@ std::set<std::string> cards_of_denying_rules(std::string_view saved) {
   return out;
 }
 
-bool denies_by_card(const std::vector<netlink::RulesetRule>& rules, const std::string& chain) {
+std::set<std::string> cards_of_denying_rules(const std::vector<netlink::RulesetRule>& rules,
+                                             const std::string& chain) {
   ChainGraph callees;
   for (const netlink::RulesetRule& rule : rules) callees.emplace(rule.chain, rule.jump);
   const auto reached = reachable_from({chain}, callees);
-  return std::ranges::any_of(rules, [&reached](const netlink::RulesetRule& rule) {
-    return reached.contains(rule.chain) && rule.matches_card && !rule.accepts;
-  });
+  std::set<std::string> out;
+  for (const netlink::RulesetRule& rule : rules)
+    if (reached.contains(rule.chain) && !rule.card.empty() && (rule.denies || rule.leaves_chain))
+      out.insert(rule.card);
+  return out;
 }
 
 }  // namespace mk::firewall

@@ -14,7 +14,8 @@ namespace mk::firewall {
 // The cards that denying forwarding rules name, and those that any denying rule exempts.
 std::set<std::string> cards_of_denying_rules(std::string_view saved);
 
-// Whether a rule that the chain leads to looks at the card, and may do anything but accept.
-bool denies_by_card(const std::vector<netlink::RulesetRule>& rules, const std::string& chain);
+// The same for a forward chain of nftables, and the chains that it leads to.
+std::set<std::string> cards_of_denying_rules(const std::vector<netlink::RulesetRule>& rules,
+                                             const std::string& chain);
 
 }  // namespace mk::firewall

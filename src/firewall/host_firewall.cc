@@ -66,8 +66,8 @@ void add_nftables_table(const netlink::RulesetTable& table, const std::vector<ne
                           chain.hook.value_or(FilterHook::kForward), by_default, true, names_links,
                           names_bridge});
     // firewalld accepts every translated packet before its zones.
-    if (chain.hook == FilterHook::kForward && table.name != "firewalld" && denies_by_card(rules, chain.name))
-      out.forwarding_cards.emplace("+");
+    if (chain.hook == FilterHook::kForward && table.name != "firewalld")
+      out.forwarding_cards.merge(cards_of_denying_rules(rules, chain.name));
   }
 }
 
@@ -116,6 +116,12 @@ bool has_legacy_filter_table(IpFamily family) {
 
 }  // namespace
 
+bool HostFirewall::depends_on(std::string_view card) const {
+  return std::ranges::any_of(forwarding_cards, [card](std::string_view each) {
+    return each.ends_with('+') ? card.starts_with(each.substr(0, each.size() - 1)) : card == each;
+  });
+}
+
 bool HostFirewall::has_input_chain() const {
   return std::ranges::count(chains, FilterHook::kInput, &ForeignChain::hook) > 0;
 }
@@ -145,6 +151,8 @@ HostFirewall read_host_firewall(IpFamily family, std::string_view saved) {
     out.fingerprint = hash64(rule.text, hash64(rule.chain, out.fingerprint));
     names_bridge |= std::ranges::count(split(rule.text, ' '), kBridge) > 0;
     names_links |= rule.text.find(kLinkPrefix) != std::string_view::npos;
+    out.marks_by_card |= rule.chain == "PREROUTING" && rule.target.ends_with("MARK") &&
+                         std::ranges::count(split(rule.text, ' '), "-i") > 0;
   });
   out.iptables_names_only_bridge = names_bridge && !names_links;
   out.forwarding_cards.merge(cards_of_denying_rules(saved));

@@ -43,13 +43,15 @@ void dump(int request, int family, const Attributes& filter,
   });
 }
 
-void read_expression(std::string_view expression, RulesetRule& rule) {
+// `has_name` says that the expression before this one has loaded the name of the card.
+void read_expression(std::string_view expression, RulesetRule& rule, bool& has_name) {
+  const bool follows_name = std::exchange(has_name, false);
   const std::string name = text_in(expression, NFTA_EXPR_NAME);
   const std::string_view data = find_attribute(expression, NFTA_EXPR_DATA);
   if (name == "immediate") {
     const auto verdict = find_attribute(find_attribute(data, NFTA_IMMEDIATE_DATA), NFTA_DATA_VERDICT);
     rule.denies |= number_in(verdict, NFTA_VERDICT_CODE) == std::uint64_t{NF_DROP};
-    rule.accepts |= number_in(verdict, NFTA_VERDICT_CODE) == std::uint64_t{NF_ACCEPT};
+    rule.leaves_chain |= number_in(verdict, NFTA_VERDICT_CODE).value_or(NF_DROP) > NF_ACCEPT;
     rule.jump = text_in(verdict, NFTA_VERDICT_CHAIN);
   } else if (name == "reject" ||
              (name == "target" && text_in(data, 1) == "REJECT")) {  // 1 is NFTA_TARGET_NAME
@@ -60,8 +62,14 @@ void read_expression(std::string_view expression, RulesetRule& rule) {
   } else if (name != "counter" && name != "log") {
     rule.has_conditions = true;
     const auto key = name == "meta" ? number_in(data, NFTA_META_KEY) : std::nullopt;
+    has_name = key == std::uint64_t{NFT_META_IIFNAME} && rule.card.empty();
     for (const std::uint64_t card : {NFT_META_IIF, NFT_META_IIFNAME, NFT_META_IIFGROUP})
-      rule.matches_card |= key == card;
+      if (key == card) rule.card = "+";
+    if (follows_name && name == "cmp") {
+      const std::string text(find_attribute(find_attribute(data, NFTA_CMP_DATA), NFTA_DATA_VALUE));
+      rule.card = text.ends_with('\0') ? text.substr(0, text.find('\0')) : text + "+";
+    }
+    rule.denies |= name == "lookup" && number_in(data, NFTA_LOOKUP_DREG) == std::uint64_t{NFT_REG_VERDICT};
   }
 }
 
@@ -90,10 +98,11 @@ std::vector<RulesetRule> ruleset_rules(const RulesetTable& table) {
     rule.chain = text_in(attributes, NFTA_RULE_CHAIN);
     rule.handle = number_in(attributes, NFTA_RULE_HANDLE).value_or(0);
     rule.expressions = find_attribute(attributes, NFTA_RULE_EXPRESSIONS);
+    bool has_name = false;
     for (std::string_view rest = rule.expressions; !rest.empty();) {
       const std::string_view element = find_attribute(rest, NFTA_LIST_ELEM);
       if (element.empty()) break;
-      read_expression(element, rule);
+      read_expression(element, rule, has_name);
       const auto end = static_cast<std::size_t>(element.data() - rest.data()) + NLA_ALIGN(element.size());
       rest.remove_prefix(std::min(end, rest.size()));
     }

@@ -112,6 +112,14 @@ void add_command(const firewall::HostFirewall& host, const ProbedPort& port, boo
                                               {kind, family, "", port.port, port.protocol});
         found && out.command.empty())
       out.command = found->command;
+  firewall::HostFirewall policies = host;
+  std::erase_if(policies.chains, [](const firewall::ForeignChain& chain) {
+    return chain.tool != firewall::ForeignChain::Tool::kNftables || !chain.denies_by_default;
+  });
+  const auto found =
+      firewall::diagnose(policies, {Kind::kForwardedToPort, family, "", port.port, port.protocol});
+  if (found && out.command.empty() && (host.depends_on(port.device) || !port.is_local))
+    out.command = found->command;
 }
 
 // Fills in the results of the family's ports.

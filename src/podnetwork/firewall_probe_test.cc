@@ -74,6 +74,27 @@ TEST_CASE("a published port must pass every chain that meets its packets", "[roo
       {input, {"iptables -N log; iptables -A log -j DROP; iptables -A FORWARD -j log", kOpen}},
       {input, {"iptables -I INPUT -p tcp --dport 80 -j REJECT", kBlocked, true}},
       {input, {"iptables -A FORWARD -i wan0 -j DROP", kBlocked}},
+      {input, {"iptables -A FORWARD -i wan0 -s 192.0.2.7 -j DROP; iptables -P FORWARD DROP", kOpen}},
+      {input,
+       {"iptables -N U; iptables -A U -i wan0 -j RETURN; iptables -A U -s 11.0.0.0/8 -j DROP;"
+        "iptables -A FORWARD -j U",
+        kOpen}},
+      {input, {"iptables -A FORWARD -i wan0 -o other0 -j REJECT; iptables -D INPUT 1", kBlocked, true}},
+      {input,
+       {"nft 'table inet f { chain c { type filter hook forward priority 0; iifname virbr0 reject; }; }';"
+        "iptables -D INPUT 1",
+        kBlocked, true}},
+      {input,
+       {"nft 'table inet f { chain c { type filter hook forward priority 0; iifname \"wa*\" drop; }; }'",
+        kBlocked}},
+      {input,
+       {"nft 'table inet f { chain c { type filter hook forward priority 0; "
+        "iifname vmap { wan0 : drop, a : accept }; }; }'",
+        kBlocked}},
+      {bans,
+       {"nft 'table inet f { chain c { type filter hook forward priority 0; policy drop; "
+        "iifname \"vethmk*\" accept; }; }'",
+        kBlocked, true}},
       {bans, {"iptables -N USER; iptables -A USER -i wan0 -j DROP; iptables -A FORWARD -j USER", kBlocked}},
       {bans, {"iptables -A FORWARD ! -i wan0 -j DROP", kOpen}},
       {bans,

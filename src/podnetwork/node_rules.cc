@@ -36,6 +36,10 @@ firewall::EdgeHost observe_host(const Edge& edge, Netlink& netlink) {
       if (receives_packets(device) &&
           (edge.cluster.overlaps(each.range) || edge.services.overlaps(each.range)))
         out.overlapping.push_back({device.name, each.range.address});
+  for (const netlink::Device& device : netlink::network_devices())
+    for (const netlink::DeviceAddress& each : device.addresses)
+      if (!firewall::is_own_interface(device.name) && each.range.address.names_one_machine())
+        out.cards[device.name] = device.index;
   const bool sees_frames =
       netlink::read_sysctl(edge.family() == IpFamily::kV4 ? "net/bridge/bridge-nf-call-iptables"
                                                           : "net/bridge/bridge-nf-call-ip6tables") == "1";
@@ -117,13 +121,14 @@ Result<void> NodeRules::write_family(const Edge& edge) {
   firewall::EdgeHost host = hosts_[family] = observe_host(edge, netlink);
   host.has_firewall = others.denies_connections();
   host.has_random_fully = has_random_fully_;
-  host.forwarding_cards = others.forwarding_cards;
-  if (others.has_input_chain() && !others.forwarding_cards.contains("+")) {
+  if (others.has_input_chain()) {
     const auto opened = open_gate(edge, others, saved);
-    host.uses_gate = opened.ok();
-    if (!opened.ok() && host.has_firewall && !std::exchange(has_told_of_gate_, true))
-      kRulesLog.warn("the firewall's forwarding rules decide about published ports; `mk check` tells why",
-                     "error", opened.error().message());
+    const auto returned = opened.ok() ? return_to_cards(family, others, host) : opened;
+    // If only one kind of chain can be asked, it is the input chains wherever they deny by default.
+    host.uses_gate = returned.ok() || (opened.ok() && host.has_firewall);
+    if (!returned.ok() && host.has_firewall && !std::exchange(has_told_of_gate_, true))
+      kRulesLog.warn("some rules of the firewall do not apply to published ports, because of this kernel",
+                     "error", returned.error().message());
   }
   MK_TRY(write_edge(edge, host, saved));
   // Until the runtime has told the ports, those of an earlier start stay.
@@ -163,6 +168,20 @@ Result<void> NodeRules::open_gate(const Edge& edge, const firewall::HostFirewall
   if (edge.family() == IpFamily::kV6 && std::ranges::any_of(host.chains, is_firewalld))
     MK_TRY(netlink.put_marked_route(IpFamily::kV6, firewall::kHeldMark, ~firewall::kMasqueradeMark, index));
   return write(edge.family(), Owner::kGate, firewall::gate_rules(edge.family()), saved);
+}
+
+Result<void> NodeRules::return_to_cards(IpFamily family, const firewall::HostFirewall& others,
+                                        firewall::EdgeHost& host) {
+  MK_ASSIGN(Netlink netlink, Netlink::open());
+  Returns wanted{netlink.link(firewall::kGateLink).value_or(LinkInfo()).index, host.cards};
+  std::erase_if(wanted.second, [&others](const auto& card) { return !others.depends_on(card.first); });
+  if (std::exchange(returns_[family], {}) != wanted)
+    if (auto done = netlink.set_card_returns(wanted.first, family, wanted.second); !done.ok()) {
+      (void)netlink.set_card_returns(wanted.first, family, {});  // which cannot fail
+      return done;
+    }
+  host.returning_cards = (returns_[family] = std::move(wanted)).second;
+  return ok();
 }
 
 Result<void> NodeRules::write(IpFamily family, Owner owner, std::string text, std::string_view saved) {

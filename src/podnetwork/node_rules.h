@@ -37,11 +37,16 @@ class NodeRules {
     std::string saved;  // as the kernel had them afterwards; "": not read yet
   };
 
+  using Returns =
+      std::pair<int, std::map<std::string, int>>;  // the gate's link, and the cards of its filters
+
   Result<void> write_all();
   Result<void> write_family(const firewall::Edge& edge);
   Result<void> write_edge(const firewall::Edge& edge, firewall::EdgeHost host, std::string_view saved);
   Result<void> open_gate(const firewall::Edge& edge, const firewall::HostFirewall& host,
                          std::string_view saved);
+  Result<void> return_to_cards(IpFamily family, const firewall::HostFirewall& others,
+                               firewall::EdgeHost& host);
   Result<void> write(IpFamily family, firewall::Owner owner, std::string text, std::string_view saved);
 
   std::mutex mutex_;
@@ -52,7 +57,8 @@ class NodeRules {
   std::map<IpFamily, std::map<firewall::Owner, Chains>> written_;
   std::map<IpFamily, std::uint64_t> fingerprints_;  // of the host's firewall
   std::map<IpFamily, firewall::EdgeHost> hosts_;    // what the machine's devices and sysctls showed
-  std::string stamp_;                               // from before the rules were read; "": they must be
+  std::map<IpFamily, Returns> returns_;
+  std::string stamp_;  // from before the rules were read; "": they must be
   std::chrono::steady_clock::time_point next_glance_;
   bool has_rpfilter_ = true, has_random_fully_ = true, has_told_of_gate_ = false;
   std::atomic<std::uint64_t> disturbances_ = 0;

@@ -104,6 +104,12 @@ CheckResults check_closing_ports(const std::string& data_dir) {
     const auto host = firewall::read_host_firewall(family, saved);
     has_earlier_rules = true;
     has_firewall |= host.denies_connections();
+    if (host.marks_by_card && host.has_input_chain())
+      out.push_back(
+          {CheckResult::Mark::kMissing, "upgrade",
+           "rules of PREROUTING mark packets by their card, which misses the connections to published "
+           "ports; match the card's address with -d instead",
+           ""});
     for (CheckResult& each : check_rules_for_bridge(host, family))
       if (std::ranges::count(out, each.cure, &CheckResult::cure) == 0) out.push_back(std::move(each));
   }

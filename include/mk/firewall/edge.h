@@ -1,7 +1,7 @@
 #pragma once
 
+#include <map>
 #include <optional>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -35,7 +35,8 @@ struct EdgeHost {
   };
   std::vector<Address> overlapping = {};  // its addresses in networks that overlap the cluster's ranges
   std::vector<std::string> bridges = {};  // of other programs, whose frames br_netfilter shows to iptables
-  std::set<std::string> forwarding_cards = {};  // what arrives there does not pass the gate
+  std::map<std::string, int> cards = {};  // the indexes of its devices that have addresses
+  std::map<std::string, int> returning_cards = {};  // those at which the gate's copies arrive again
   bool has_former_bridge = false;
   bool forwards_only_for_mk = false;  // no other program has turned forwarding on
   bool has_firewall = false;          // it denies connections to the machine by default
@@ -50,7 +51,7 @@ std::string edge_rules(const Edge& edge, const EdgeHost& host);
 
 // The chains of Owner::kGate. A new connection from outside to a published port first passes the host's input
 // chains untranslated, as if a socket had that port. If they admit its packet, the gate sends a copy through
-// a veth pair, and that copy is translated.
+// a veth pair or back to its card, and that copy is translated.
 std::string gate_rules(IpFamily family);
 
 // The rules that precede a translation of a published port, and hold a packet back for the gate. `match` is

@@ -31,12 +31,13 @@ struct HostFirewall {
   std::vector<ForeignChain> chains;  // the input, forward and output chains that can deny a packet
   std::uint64_t fingerprint = 0;     // changes with the rules of other programs, but not with those of mk
 
-  // At these cards the forwarding rules decide about published ports, because they deny by the card. "+" is
-  // every card.
+  // The rules treat a forwarded packet from these cards in their own way. A final "+" stands for any ending.
   std::set<std::string> forwarding_cards;
+  bool marks_by_card = false;  // as a host with two uplinks does to route its replies
   bool iptables_names_only_bridge =
       false;  // its rules name the bridge of earlier releases, but not the links
 
+  bool depends_on(std::string_view card) const;  // It is one of the forwarding_cards.
   bool has_input_chain() const;
   bool denies_connections() const;  // by default; a forwarding policy such as Docker's does not
   // Only the chains that deny by default, that mk cannot override, and whose tables do not name its links.
@@ -54,13 +55,14 @@ struct Traffic {
     kTunnel,
     kRoutedFromNode,
     kToPort,
-    kToGate
+    kToGate,
+    kForwardedToPort
   };
 
   Kind kind = Kind::kForwardedFromPods;
   IpFamily family = IpFamily::kV4;
   std::string source = {};  // the other node's address for kTunnel, and its pod CIDR for kRoutedFromNode
-  int port = 0;             // for kTunnel and kToPort
+  int port = 0;             // for kTunnel, kToPort and kForwardedToPort
   std::string protocol = "udp";
 };
 

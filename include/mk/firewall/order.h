@@ -22,6 +22,7 @@ inline constexpr int kServiceSnatPriority = 99;  // sets the mark that iptables 
 inline constexpr std::uint32_t kMasqueradeMark = 0x4000;
 // The bits of a connection's first packet that comes from outside, and that waits for the gate (edge.h).
 inline constexpr std::uint32_t kOutsideMark = 0x1000, kHeldMark = 0x800;
+inline constexpr std::uint32_t kReturnedMark = 0x400;  // The gate has returned the packet to its card.
 
 enum class Owner : std::uint8_t { kServices, kPods, kHostPorts, kGate };
 

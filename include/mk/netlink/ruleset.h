@@ -27,12 +27,14 @@ struct RulesetRule {
   std::string chain;
   std::uint64_t handle = 0;        // unique in its table
   std::string jump;                // the chain that it jumps or goes to
-  bool denies = false;             // it drops or rejects
+  bool denies = false;             // it drops or rejects, or a map chooses its verdict
   bool translates_source = false;  // it masquerades
-  bool accepts = false;
+  bool leaves_chain = false;       // it jumps or returns
   bool has_conditions = false;
-  bool matches_card = false;  // it looks at the device of a packet's arrival
-  std::string expressions;    // in the kernel's encoding
+  // The name with which it compares the device of a packet's arrival. As in iptables, a final "+" stands for
+  // any ending, so "+" alone is also used for a set or an index.
+  std::string card;
+  std::string expressions;  // in the kernel's encoding
 };
 
 std::vector<RulesetChain> ruleset_chains();

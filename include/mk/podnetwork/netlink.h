@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -91,6 +92,8 @@ class Netlink : netlink::NetlinkSocket {
   Result<void> put_marked_route(IpFamily family, std::uint32_t mark, std::uint32_t mask, int index);
   void delete_marked_route(IpFamily family, std::uint32_t mark,
                            std::uint32_t mask);  // if the kernel can have one
+  // A packet that the device should send, and that has entered at one of these cards, enters there again.
+  Result<void> set_card_returns(int index, IpFamily family, const std::map<std::string, int>& cards);
   Result<void> delete_route(const IpRange& destination, int index, int metric = 0);
   Result<void> put_neighbor(int index, const IpAddress& address, const std::string& mac);
   Result<void> delete_neighbor(int index, const IpAddress& address);

@@ -397,6 +397,19 @@ class Package(Release):
         self.inside(f": > /called; mkdir -p {manifests}; echo '  dnsChallenge:' > {manifests}/traefik-config.yaml")
         self.assertRegex(self.inside(install.format("")), "apt-get install .* lego")
 
+    def test_an_upgrade_stops_before_it_cuts_off_traffic(self):
+        self.host.run("cp", "-r", SCRIPT, self.release, "/mnt/root/")
+        self.host.run("mount", "--rbind", "/dev", "/mnt/root/dev")
+        install = "INSTALL_MK_URL=/release INSTALL_MK_SKIP='start exemptions {}' sh /install.sh server 2>&1"
+        self.inside(install.format(""))
+        self.write(f"{self.release}/{self.name}", '#!/bin/sh\n[ "$*" != "check --upgrade" ] || { echo 1883/tcp; exit 3; }\n')
+        self.publish()
+        self.host.run("cp", "-r", self.release, "/mnt/root/")
+        self.assertRegex(self.inside("! " + install.format("")), "1883/tcp\n.*nothing was changed")
+        self.assertNotIn("1883", self.inside("cat /usr/local/bin/mk"))
+        self.inside(install.format("port-check"))
+        self.assertIn("1883", self.inside("cat /usr/local/bin/mk"))
+
     def test_the_package_has_the_man_page(self):
         page = self.inside("dpkg-deb --fsys-tarfile /mk.deb | tar -xO ./usr/share/man/man1/mk.1.gz | gzip -d")
         self.assertTrue(page.startswith(".TH MK 1"), page[:80])
