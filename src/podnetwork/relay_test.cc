@@ -88,6 +88,7 @@ TEST_CASE("two nodes behind different NATs use the relay until one NAT forwards 
   put_behind_nat(shop, shop_router, cloud, 0);
   put_behind_nat(depot, depot_router, cloud, 1);
   cloud.shell("iptables -P FORWARD DROP; iptables -A FORWARD -p udp -j ACCEPT");
+  cloud.shell("echo 1 > /proc/sys/net/ipv4/ip_forward");
   cloud.start("cloud", "192.168.70.1", "10.42.0.0/24", true);
   shop.start("shop", "192.168.80.2", "10.42.1.0/24", false);
   depot.start("depot", "192.168.81.2", "10.42.2.0/24", false);

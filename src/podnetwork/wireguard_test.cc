@@ -164,7 +164,9 @@ TEST_CASE("pods of other nodes are reached encrypted, and so by IPv6", "[root]")
     two.introduce();
     CHECK(two.nodes[0]->fetch(far) == "stdout F plain-to-see\n");
     CHECK(two.shell(0, "ip link; ip route; ip -6 route").find(kWireGuardDevice) == std::string::npos);
-    CHECK(two.shell(0, "ip route; ip -6 route").find("metric 4096") == std::string::npos);
+    // The range of the node's own pods has such a route too.
+    CHECK(
+        two.shell(0, "(ip route; ip -6 route) | grep 'metric 4096' | grep -v '/24 \\|/64 ' || true").empty());
   }
 }
 
