@@ -6,6 +6,7 @@
 
 #include "mk/base/finding_reasons.h"
 #include "mk/base/strings.h"
+#include "mk/instance/health_notes.h"
 
 namespace mk::node {
 namespace {
@@ -56,7 +57,8 @@ std::map<std::string, Finding> blocked_port_findings(const std::vector<OpenPort>
   return out;
 }
 
-rt::Task<> BlockedPorts::check(rt::BlockingPool& pool, std::string note, std::uint64_t firewall_changes) {
+rt::Task<> BlockedPorts::check(rt::BlockingPool& pool, std::uint64_t firewall_changes) {
+  std::string note = instance::read_own_health_note(instance::HealthNote::kPorts);
   std::string inputs = note + std::to_string(firewall_changes);
   for (const netlink::Device& device : netlink::network_devices())
     for (const netlink::DeviceAddress& each : device.addresses) inputs += device.name + each.range.str();

@@ -19,9 +19,8 @@ std::map<std::string, Finding> blocked_port_findings(const std::vector<preflight
 // Keeps those findings current.
 class BlockedPorts {
  public:
-  // `note` is that of PortTable. The firewall is probed again only after one of the arguments or an address
-  // has changed.
-  rt::Task<> check(rt::BlockingPool& pool, std::string note, std::uint64_t firewall_changes);
+  // The firewall is probed again only after its rules, the note of PortTable or an address has changed.
+  rt::Task<> check(rt::BlockingPool& pool, std::uint64_t firewall_changes);
 
  private:
   std::string probed_;  // what the findings rest on

@@ -20,7 +20,6 @@
 #include "mk/firewall/backends.h"
 #include "mk/firewall/interfaces.h"
 #include "mk/instance/disabled.h"
-#include "mk/instance/health_notes.h"
 #include "mk/instance/host.h"
 #include "mk/instance/network_settings.h"
 #include "mk/instance/published_addresses.h"
@@ -387,8 +386,7 @@ rt::Task<> Worker::look_after() {
       dns_->read_resolv_conf();
     if (!works_) continue;
     ports_.check(std::bind_front(&proxy::Proxy::warn, proxy_.get()));
-    std::string note = instance::read_own_health_note(instance::HealthNote::kPorts);
-    co_await blocked_ports_.check(pool_, std::move(note), runtime_.network->disturbances());
+    co_await blocked_ports_.check(pool_, runtime_.network->disturbances());
   }
 }
 
