@@ -71,8 +71,7 @@ enum class BackupWish { kUnset, kInclude, kOptOut, kInvalid };
 BackupWish choice_of(const api::Object& object) {
   const std::string value = object ? to_lower(object.annotation(kBackup)) : "";
   if (value.empty()) return BackupWish::kUnset;
-  if (value.starts_with("except ")) return BackupWish::kUnset;
-  if (value == "true") return BackupWish::kInclude;
+  if (value == "true" || value.starts_with("except ")) return BackupWish::kInclude;
   return value == "false" ? BackupWish::kOptOut : BackupWish::kInvalid;
 }
 
