@@ -12,6 +12,7 @@
 #include "mk/api/volume_matching.h"
 #include "mk/base/advice_steps.h"
 #include "mk/base/strings.h"
+#include "mk/volumes/placement.h"
 #include "stored_objects.h"
 #include "unsaved_places.h"
 
@@ -29,6 +30,10 @@ Omission omission_of(const Entry& entry, Omission::Kind kind, std::string reason
   return {kind, entry.volume, entry.uid, entry.ns, entry.claim, std::move(reason), std::move(command)};
 }
 
+std::string host_directory_of(const api::Object& volume) {
+  return api::places::normal_path(volumes::directory_of(volume));
+}
+
 // By "NAMESPACE/CLAIM": the nodes of the running pods that use it.
 using ClaimNodes = std::map<std::string, std::set<std::string>>;
 
@@ -42,6 +47,17 @@ ClaimNodes nodes_of_claims(const std::vector<api::Object>& pods) {
         out[fmt::format("{}/{}", each.ns(), claim)].emplace(pod.spec().node_name());
   }
   return out;
+}
+
+// The nodes besides that of the entry on which pods have used a directory of the volume.
+std::vector<std::string> other_holders(const Site& site, const api::Object& volume, const Entry& entry,
+                                       std::set<std::string> users) {
+  for (const api::Object& node : site.all("nodes"))
+    if (api::is_usable_on(volume, node) &&
+        api::places::recorded_paths(node).contains(host_directory_of(volume)))
+      users.emplace(node.name());
+  users.erase(entry.node);
+  return {users.begin(), users.end()};
 }
 
 // The administrator's ways to settle a volume that mk does not save by default.
@@ -141,13 +157,19 @@ rt::Task<Result<void>> select_volume(const Run& run, const Site& site, api::Obje
                               : not_included(entry, volume, users).reason;
   } else if (hold_of(volume).mode != HoldMode::kNone) {
     entry.error = "it is being restored or moved";
-  } else if (!volume.label(kBackupNode).empty() && users.size() > users.count(entry.node)) {
+  } else if (const auto others = volume.label(kBackupNode).empty()
+                                     ? std::vector<std::string>()
+                                     : other_holders(site, volume, entry, users);
+             !others.empty()) {
     // Each node has its own directory at a hostPath.
     manifest.unsaved.push_back(
         {entry.subject(),
-         fmt::format("its directory on other nodes than {}, where pods use it too", entry.node),
+         fmt::format("its directory on other nodes than {}, where pods have used it too: {}", entry.node,
+                     join(others, ", ")),
          AdviceStep::on_cluster("mk kubectl get pods -o wide -n {}", {entry.ns}).command,
-         "then keep its pods on one node", "", entry.ns, entry.claim});
+         "then keep its pods and files on one node, and remove the path's annotation host-path.mk.io from "
+         "the other Nodes",
+         "", entry.ns, entry.claim});
   }
   manifest.entries.push_back(std::move(entry));
   co_return ok();

@@ -62,6 +62,10 @@ bool is_pinned(const NodeContents& contents, const api::Object& volume) {
 bool has_files_of_own_pod(const NodeContents& contents, const api::Object& volume) {
   const auto spec = api::corev1::PersistentVolume(volume).spec();
   if (!api::places::differs_by_node(volume)) return false;
+  const auto node = std::ranges::find(contents.nodes, contents.name, &api::Object::name);
+  if (node != contents.nodes.end() &&
+      api::places::recorded_paths(*node).contains(api::places::normal_path(spec.host_path().path())))
+    return true;
   for (const api::places::Workload& workload : contents.site.workloads())
     for (const api::Object& pod : workload.stand_ins)
       if (api::volume::uses_volume(pod, volume) &&
