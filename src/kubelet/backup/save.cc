@@ -93,7 +93,7 @@ rt::Task<Result<void>> open_source(VolumeJob& job, Capture& capture) {
   const bool may_be_unused =
       !volume.label(api::volume::kBackupNode).empty() && volume.annotation(api::volume::kLastBackup).empty();
   const auto open = [directory = LocalDirectory(job.context.options, volume), is_new, may_be_unused,
-                     mount = capture.mount,
+                     mount = capture.mount, is_static = volume.label(api::volume::kLocalPathNode).empty(),
                      is_mirrored = api::mirror::record_of(volume).has_value()]() -> Result<UniqueFd> {
     if (!mount.empty()) {
       UniqueFd opened(sys::open(mount, O_RDONLY | O_DIRECTORY | O_CLOEXEC));
@@ -102,7 +102,8 @@ rt::Task<Result<void>> open_source(VolumeJob& job, Capture& capture) {
       if (!is_mounted_at(mount)) return Error(Reason::kNotFound, "it is not mounted at " + mount);
       return opened;
     }
-    if (!is_mirrored) MK_TRY(directory.check_disk());
+    if (!is_mirrored)
+      MK_TRY(is_static && directory.has_data() ? directory.note_use() : directory.check_disk());
     if (!directory.has_data() && (is_new || (may_be_unused && directory.open_directory().ok())))
       return UniqueFd();
     if (is_mirrored ? !file_exists(directory.path()) : !directory.has_data())

@@ -21,6 +21,7 @@
 #include "mk/base/strings.h"
 #include "mk/base/sys.h"
 #include "mk/host/fs.h"
+#include "mk/host/open_below.h"
 #include "mk/host/relative_path.h"
 #include "mk/volumes/placement.h"
 #include "view/pod_view.h"
@@ -132,7 +133,7 @@ Result<void> LocalDirectory::record_place() const {
   if (api::places::lies_within(real_path(agent_directory_), place.mount_point)) place.mount_point.clear();
   // The PersistentVolume's author may be able to change a link in its path.
   if (const RecordedPlace before = read_place(agent_directory_, volume_);
-      before.path == path_ && !is_named_after(name_, volume_))
+      before.path == path_ && (!is_provisioned_ || !is_named_after(name_, volume_)))
     place.parent = before.parent;
   const std::string file = agent_directory_ + kPlaceRecords + volume_,
                     text = api::to_json(api::record::encode(place));
@@ -151,6 +152,15 @@ Result<void> LocalDirectory::check_disk() const {
   for (const std::string& point : points)
     if (point.empty() || (api::places::lies_within(real, point) && !file_exists(point + kNoDiskMark)))
       MK_TRY(volumes::check_disk_mounted(real, tables_, point, "create the file " + point + kNoDiskMark));
+  return ok();
+}
+
+Result<void> LocalDirectory::note_use() const {
+  MK_TRY(check_disk());
+  LocalDirectory own = *this;
+  if (path_.size() > 1 && path_.ends_with('/')) own.path_.pop_back();
+  const std::lock_guard lock(local_directory_mutex);
+  (void)own.record_place();  // A full disk stops neither a pod nor a backup.
   return ok();
 }
 
@@ -222,6 +232,15 @@ Result<UniqueFd> LocalDirectory::open_parent(bool create) const {
       below->parent().open_directory(at.get(), RelativePath::Links::kRefused,
                                      create ? std::optional(RelativePath::NewDirectory()) : std::nullopt);
   if (!parent) return sys_error(create ? "create the parents of" : "open the parents of", path_);
+  if (is_provisioned_) return parent;
+  // The pods of an outer volume may have replaced a parent with a link.
+  if (const RecordedPlace place = read_place(agent_directory_, volume_);
+      place.path == path_ && real_path(descriptor_path(parent.get())) != place.parent)
+    return Error(
+        Reason::kInvalid,
+        fmt::format(
+            "path \"{}\" was in {}, and now leads elsewhere; if that is intended, delete {} on its node",
+            path_, place.parent, agent_directory_ + kPlaceRecords + volume_));
   return parent;
 }
 
@@ -272,6 +291,7 @@ Result<void> LocalDirectory::create() const {
   const bool taken = sys::fstatat(parent.get(), name_, &info) == 0;
   if (taken && !S_ISDIR(info.st_mode))
     return Error(Reason::kInvalid, fmt::format("path \"{}\" is a file or a link, not a directory", path_));
+  if (taken && is_adopted_) (void)record_place();  // enroll() skips an empty directory.
   if (taken && (used || before == State::kAdopted)) return ok();
   if (taken && is_adopted_) return record(State::kAdopted);
   for (const std::string& other : taken ? names_in(records_) : std::vector<std::string>())

@@ -51,6 +51,8 @@ class LocalDirectory {
   bool is_missing() const;
   // Fails if the directory belongs on a disk that is not mounted.
   Result<void> check_disk() const;
+  // For a volume that mk has not provisioned: checks its disk, and records that and where its path leads.
+  Result<void> note_use() const;
   Result<UniqueFd> open_parent(bool create) const;
   Result<UniqueFd> open_directory() const;
   // Opens the parent, and checks that its file system can take a restored directory.

@@ -11,7 +11,6 @@
 #include "mk/base/sys.h"
 #include "mk/host/fs.h"
 #include "mk/host/mounter.h"
-#include "mk/volumes/disks.h"
 #include "mk/volumes/placement.h"
 #include "volumes/claim_growth.h"
 #include "volumes/file_systems.h"
@@ -132,6 +131,9 @@ rt::Task<Result<void>> set_up_node_storage(PodSite& site, Volume& volume, Volume
     return trash.keep_claim(object, claim);
   };
   if (source.claim) (void)co_await site.context.pool.run(std::move(keep));
+  auto note_use = [directory = LocalDirectory(site.context.options, source.persistent)] {
+    return directory.note_use();
+  };
   if (!source.persistent.label(kLocalPathNode).empty()) {
     MK_CO_TRY(co_await prepare_local_directory(site.context, source.persistent));
     volume.has_quota = volume_quota_of(source.persistent).has_value();
@@ -139,9 +141,12 @@ rt::Task<Result<void>> set_up_node_storage(PodSite& site, Volume& volume, Volume
     // It may be in no backup, and its type may create an empty substitute.
     const api::places::Place place{api::places::Place::Kind::kHostPath, api::places::normal_path(path),
                                    !volume.read_only};
-    if (path.starts_with('/') && !has_nul(path)) MK_CO_TRY(co_await admit_host_path(site.context, place));
+    if (path.starts_with('/') && !has_nul(path)) {
+      MK_CO_TRY(co_await site.context.pool.run(std::move(note_use)));
+      MK_CO_TRY(co_await admit_host_path(site.context, place));
+    }
   } else if (!api::mirror::record_of(source.persistent) && !api::places::is_system_path(path)) {
-    MK_CO_TRY(co_await site.context.pool.run([path] { return volumes::check_disk_mounted(path); }));
+    MK_CO_TRY(co_await site.context.pool.run(std::move(note_use)));
   }
   // Other hostPath volumes belong to the host. A directory of local-path was created for its claim.
   volume.relabel = persistent.spec().local() || (!source.persistent.label(kLocalPathNode).empty() &&
