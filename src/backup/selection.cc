@@ -60,20 +60,46 @@ std::vector<std::string> other_holders(const Site& site, const api::Object& volu
   return {users.begin(), users.end()};
 }
 
+bool is_file_or_device(const api::Object& volume) {
+  const auto spec = corev1::PersistentVolume(volume).spec();
+  return spec.host_path().type().text().starts_with("File") ||
+         (spec.local() && api::places::lies_within(host_directory_of(volume), "/dev"));
+}
+
+// Another volume, or a written hostPath, whose pods could replace a parent of the directory with a link.
+bool is_nested(const Site& site, const api::Object& volume) {
+  const auto encloses = [own = host_directory_of(volume)](const std::string& outer) {
+    return outer != own && api::places::lies_within(own, outer) && !api::places::is_system_path(outer);
+  };
+  return std::ranges::any_of(site.all("nodes"), [&](const api::Object& node) {
+    const auto is_outer = [&](const api::Object& other) {
+      return encloses(host_directory_of(other)) && api::is_usable_on(other, node);
+    };
+    return api::is_usable_on(volume, node) &&
+           (std::ranges::any_of(api::places::recorded_paths(node), encloses) ||
+            std::ranges::any_of(site.all("persistentvolumes"), is_outer));
+  });
+}
+
 // The administrator's ways to settle a volume that mk does not save by default.
-Omission not_included(const Entry& entry, const api::Object& volume, const std::set<std::string>& users) {
+Omission not_included(const Site& site, const Entry& entry, const api::Object& volume,
+                      const std::set<std::string>& users) {
   const auto annotate = [&entry](std::string_view value) {
     return fmt::format("mk kubectl annotate --overwrite pv {} {}={}", entry.volume, kBackup, value);
   };
   const auto omission = [&entry](std::string reason, std::string command) {
     return omission_of(entry, Omission::Kind::kNotIncluded, std::move(reason), std::move(command));
   };
+  if (is_file_or_device(volume))
+    return omission("mk saves directories, and no file or device", annotate("false"));
   if (is_host_directory(volume))
-    return omission(fmt::format("several nodes may have its directory, so its PersistentVolume needs the "
-                                "label {}, or the annotation {}=false",
-                                kBackupNode, kBackup),
-                    fmt::format("mk kubectl label pv {} {}={}", entry.volume, kBackupNode,
-                                users.size() == 1 ? *users.begin() : "NODE"));
+    return omission(
+        fmt::format("{}, so its PersistentVolume needs the label {}, or the annotation {}=false",
+                    is_nested(site, volume) ? "the pods of an outer volume or hostPath can redirect its path"
+                                            : "several nodes may have its directory",
+                    kBackupNode, kBackup),
+        fmt::format("mk kubectl label pv {} {}={}", entry.volume, kBackupNode,
+                    users.size() == 1 ? *users.begin() : "NODE"));
   if (is_external(volume))
     return omission(
         fmt::format("its PersistentVolume or its class needs the annotation {}=true, or =false", kBackup),
@@ -144,7 +170,7 @@ rt::Task<Result<void>> select_volume(const Run& run, const Site& site, api::Obje
   if (!is_expected && !entry.is_external) {
     manifest.omitted.push_back(belongs_to_system(volume) ? omission_of(entry, Omission::Kind::kEmpty,
                                                                        "it shows files of the node's system")
-                                                         : not_included(entry, volume, users));
+                                                         : not_included(site, entry, volume, users));
     co_return ok();
   }
   entry.volume_object = stored_volume(volume);
@@ -154,7 +180,7 @@ rt::Task<Result<void>> select_volume(const Run& run, const Site& site, api::Obje
     if (users.empty()) entry.error = "no running pod mounts it";
   } else if (entry.node.empty()) {
     entry.error = is_mirrored ? "this release cannot read the record of its replicas"
-                              : not_included(entry, volume, users).reason;
+                              : not_included(site, entry, volume, users).reason;
   } else if (hold_of(volume).mode != HoldMode::kNone) {
     entry.error = "it is being restored or moved";
   } else if (const auto others = volume.label(kBackupNode).empty()
@@ -205,7 +231,8 @@ rt::Task<Result<void>> assign_host_directories(const Run& run) {
   for (const api::Object& volume : site.all("persistentvolumes")) {
     const api::Object claim = claim_of(site, volume);
     if (!claim || !is_host_directory(volume) || !data_node(volume).empty() || belongs_to_system(volume) ||
-        !volume.annotation(api::mirror::kRecord).empty())
+        !volume.annotation(api::mirror::kRecord).empty() || is_file_or_device(volume) ||
+        is_nested(site, volume))
       continue;
     MK_CO_ASSIGN(const auto of_administrator, co_await choice_of_administrator(run, volume));
     // Without an affinity, the directory is wherever its pods run.
