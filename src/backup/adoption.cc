@@ -7,6 +7,7 @@
 #include "mk/api/any_object.h"
 #include "mk/api/pod_placement.h"
 #include "mk/api/record.h"
+#include "mk/api/views/storagev1.h"
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/terminal_text.h"
@@ -95,6 +96,18 @@ rt::Task<Result<void>> check_unshared(const Run& run, api::Object volume, api::O
     if (const std::string theirs = api::places::normal_path(volumes::directory_of(each));
         !theirs.empty() && volumes::localpath::paths_overlap(path, theirs) && api::is_usable_on(each, node))
       other = fmt::format("the volume {} in {}", each.name(), theirs);
+  MK_CO_ASSIGN(const auto classes, co_await run.list(kClasses));
+  MK_CO_ASSIGN(const api::Object config,
+               co_await run.find(api::resources::kConfigMaps,
+                                 api::Key("kube-system", volumes::localpath::kConfigName)));
+  for (const api::Object& each : classes) {
+    if (api::storagev1::StorageClass(each).provisioner() != kLocalPath) continue;
+    auto bases = volumes::localpath::configured_paths(config, each.name(), node.name())
+                     .value_or(std::vector<std::string>());
+    bases.push_back(api::places::normal_path(api::storagev1::StorageClass(each).parameters()["nodePath"]));
+    for (const std::string& base : bases)
+      if (api::places::lies_within(base, path)) other = fmt::format("the directory {} for new volumes", base);
+  }
   if (other.empty()) co_return ok();
   co_return Error(Reason::kConflict, fmt::format("{} on node {} cannot be adopted: it overlaps with {}", path,
                                                  node.name(), other));

@@ -172,6 +172,14 @@ rt::Task<Result<void>> LocalPathProvisioner::provision(Object claim) {
                         "use .PVName in pathPattern",
                         volumes::directory_of(wanted), other.name()));
   }
+  for (const Object& other : volumes_.by_index(kVolumesByNode, node_name))
+    if (planned.ok() && api::places::is_adopted(other) &&
+        volumes::localpath::paths_overlap(volumes::directory_of(*planned), volumes::directory_of(other)))
+      planned = Error(
+          Reason::kInvalid,
+          fmt::format(
+              "the path {} overlaps with the adopted volume {}; choose another directory for new volumes",
+              volumes::directory_of(*planned), other.name()));
   if (!planned.ok()) {
     const std::string why(planned.error().message());
     if (planned.error().is(Reason::kServiceUnavailable) ||
