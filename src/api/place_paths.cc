@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <filesystem>
 
+#include "mk/api/host_path_marks.h"
 #include "mk/api/places.h"
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
@@ -50,7 +51,7 @@ std::string_view recorded_path(std::string_view record) {
 std::set<std::string> recorded_paths(const Object& node) {
   std::set<std::string> out;
   for (const auto& [key, value] : corev1::Node(node).metadata().annotations())
-    if (key.starts_with(kHostPathRecord) && !value.starts_with(kLostMachine))
+    if (key.starts_with(kHostPathRecord) && !key.ends_with(kReadSuffix) && !value.starts_with(kLostMachine))
       out.emplace(recorded_path(value));
   return out;
 }

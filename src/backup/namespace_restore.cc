@@ -235,7 +235,8 @@ class NamespaceRestore {
     if (const Site alone(lists);
         alone.workloads().empty() || std::ranges::none_of(alone.workloads()[0].places, is_written))
       co_return "";
-    for (const api::Gvr& each : {api::resources::kNodes, api::volume::kClaims, api::volume::kVolumes}) {
+    for (const api::Gvr& each :
+         {kNamespaces, api::resources::kNodes, api::volume::kClaims, api::volume::kVolumes}) {
       MK_CO_ASSIGN(auto items, co_await run_.list(each));
       lists[each.resource] = std::move(items);
     }
@@ -251,6 +252,15 @@ class NamespaceRestore {
             "no backup has its {}, and it may start on node {} without those files; "
             "--skip-checks allows that",
             place.text(), node);
+      if (place.is_opted_out || workload.kind == "daemonset") continue;
+      const restic::JobItem question{.path = place.name};
+      for (const std::string& node : site.nodes_with(workload, place)) {
+        const auto found = co_await run_.examine(node, {question});
+        if (found.ok() && !found->front().real_path.empty() && !found->front().has_files)
+          co_return fmt::format(
+              "no backup has its {}, and node {} has no files there; --skip-checks allows that", place.text(),
+              node);
+      }
     }
     co_return "";
   }

@@ -6,6 +6,7 @@
 #include <boost/json/object.hpp>
 
 #include "ledger.h"
+#include "mk/api/host_path_marks.h"
 #include "mk/api/resource.h"
 #include "mk/api/views/corev1.h"
 #include "mk/base/files.h"
@@ -220,6 +221,48 @@ rt::Task<Result<void>> remove_node(const Run& run, std::string node) {
   co_return ok();
 }
 
+// The hostPaths whose pods must wait for their files. An agent creates its own again.
+std::set<std::string, std::less<>> awaited_host_paths(const api::places::Site& site,
+                                                      const Manifest& manifest) {
+  using api::places::Place;
+  std::set<std::string, std::less<>> out;
+  for (const api::places::Workload& workload : site.workloads())
+    for (const Place& place : workload.places) {
+      if (workload.kind == "daemonset" || place.is_opted_out) continue;
+      if (place.kind == Place::Kind::kHostPath) out.insert(place.name);
+      if (place.kind != Place::Kind::kClaim) continue;
+      const api::Object volume = site.volume_of(workload.object.ns(), place.name);
+      const auto needs_no_files = [&volume](const Omission& each) {
+        return each.uid == volume.uid() && each.kind != Omission::Kind::kNotIncluded;
+      };
+      if (volume && std::ranges::none_of(manifest.omitted, needs_no_files))
+        out.insert(api::places::normal_path(api::corev1::PersistentVolume(volume).spec().host_path().path()));
+    }
+  return out;
+}
+
+// Makes the kubelet look for the files of the node's hostPaths, even if the machine is the same.
+rt::Task<Result<void>> doubt_host_paths(const Run& run, Manifest manifest, std::string name,
+                                        bool is_new_machine) {
+  using namespace api::places;
+  MK_CO_ASSIGN(auto lists, co_await run.list_site());
+  const Site site(std::move(lists));
+  const api::Object node = site.find("nodes", "", name);
+  if (!node) co_return ok();
+  const auto awaited = awaited_host_paths(site, manifest);
+  api::Draft<api::corev1::Node> change;
+  change.metadata().uid().set(node.uid());
+  for (const auto& [key, value] : api::corev1::Node(node).metadata().annotations()) {
+    if (!key.starts_with(kHostPathRecord) || value.starts_with(kLostMachine)) continue;
+    if (awaited.contains(recorded_path(value)))
+      change.metadata().annotations()[key].set(fmt::format("{}{}", kRestoredMachine, recorded_path(value)));
+    else if (is_new_machine)
+      change.metadata().annotations()[key].set_null();
+  }
+  MK_CO_TRY(co_await run.merge(api::resources::kNodes, node.key(), change.patch()));
+  co_return ok();
+}
+
 }  // namespace
 
 int restore_site(instance::Options options, const Choice& choice) {
@@ -256,6 +299,8 @@ rt::Task<Result<void>> continue_site_restore(const Run& run, std::string& replac
     if (api::flag(plan, "newMachine") && is_stranger && manifest.server != snapshots::node_name_of(options))
       run.predecessor = manifest.server;
     MK_CO_TRY(co_await mark_missing(run, manifest, "", api::strings(plan, "foreignFiles")));
+    const std::string restored = run.predecessor.empty() ? snapshots::node_name_of(options) : run.predecessor;
+    MK_CO_TRY(co_await doubt_host_paths(run, manifest, restored, api::flag(plan, "newMachine")));
     MK_CO_TRY(co_await remove_at_once(run, api::resources::kLeases, kTurnLease));
     (void)co_await share_adopted_password(run);  // The next backup repeats it.
     if (!run.predecessor.empty()) {

@@ -8,6 +8,7 @@
 #include <mutex>
 
 #include "mk/api/editors/corev1.h"
+#include "mk/api/host_path_marks.h"
 #include "mk/base/files.h"
 #include "mk/base/ids.h"
 #include "mk/base/sys.h"
@@ -18,11 +19,14 @@ namespace mk::kubelet {
 namespace {
 
 using api::places::kHostPathRecord;
+using api::places::kLostMachine;
+using api::places::kReadSuffix;
 using api::places::recorded_path;
 using HostPathRecords = std::map<std::string, std::string>;  // annotations of the Node
 
 // The annotations of an object are limited to 256 KiB.
 constexpr std::size_t kHostPathRecordBytes = 64 << 10;
+constexpr int kServersMax = 20;
 
 Result<std::string> machine_id_in(const std::string& data_dir) {
   static std::mutex mutex;
@@ -32,8 +36,10 @@ Result<std::string> machine_id_in(const std::string& data_dir) {
   return read_file(file);
 }
 
-// Returns the annotations to write. An empty value removes one. Blocking.
+// Returns the annotations to write. `holders` has the names of the Nodes with each record. An empty value
+// removes one. Blocking.
 Result<HostPathRecords> settle_host_path(const KubeletOptions& options, const HostPathRecords& records,
+                                         const std::map<std::string, std::string>& holders,
                                          const api::places::Place& place) {
   const auto machine = machine_id_in(options.data_dir);
   const std::string own = machine.value_or("") + ":";
@@ -41,19 +47,24 @@ Result<HostPathRecords> settle_host_path(const KubeletOptions& options, const Ho
   for (const auto& [key, value] : records) {
     bytes += key.size() + value.size();
     const std::string path(recorded_path(value));
+    const bool is_in_doubt = key.ends_with(kReadSuffix) ? value.starts_with(kLostMachine) ||
+                                                              value.starts_with(api::places::kRestoredMachine)
+                                                        : !value.starts_with(own);
     // Creating a directory inside the lost one would make that look restored.
-    if (!value.starts_with(own) && api::places::lies_within(place.name, path) && !has_files_at(path))
+    if (is_in_doubt && api::places::lies_within(place.name, path) && !has_files_at(path))
       return Error(
           Reason::kNotFound,
-          fmt::format(
-              "the hostPath {} had data on a machine that was replaced, and is in no backup; mount its disk "
-              "or copy the files there. To start empty, run `mk kubectl annotate node {} {}-`",
-              path, options.node_name, key));
+          fmt::format("the hostPath {} had data before a restore or on an earlier machine, and is in no "
+                      "backup; mount its disk "
+                      "or copy the files there. To start empty, run `mk kubectl annotate node{} {}-`",
+                      path, holders.at(key), key));
   }
-  const std::string key = std::string(kHostPathRecord) + pki::sha256_hex(place.name).substr(0, 16);
+  const std::string key = fmt::format("{}{}{}", kHostPathRecord, pki::sha256_hex(place.name).substr(0, 16),
+                                      place.is_written ? "" : kReadSuffix);
   const auto present = records.find(key);
   HostPathRecords out;
-  if (!machine.ok() || !place.is_written || (present != records.end() && present->second == own + place.name))
+  if (!machine.ok() || (!place.is_written && !has_files_at(place.name)) ||
+      (present != records.end() && present->second == own + place.name))
     return out;
   if (bytes > kHostPathRecordBytes)
     for (const auto& [other, value] : records)
@@ -61,7 +72,8 @@ Result<HostPathRecords> settle_host_path(const KubeletOptions& options, const Ho
         out[other] = "";
         bytes -= other.size() + value.size();
       }
-  if (bytes <= kHostPathRecordBytes) out[key] = own + place.name;
+  // Paths that are only read leave room for the others.
+  if (bytes <= kHostPathRecordBytes / (place.is_written ? 1 : 2)) out[key] = own + place.name;
   return out;
 }
 
@@ -85,10 +97,26 @@ rt::Task<Result<void>> admit_host_path(Context& context, api::places::Place plac
         ? ok()
         : Result<void>(node.error());
   HostPathRecords records;
-  for (const auto& [name, value] : corev1::Node(*node).metadata().annotations())
-    if (name.starts_with(kHostPathRecord)) records.emplace(name, value);
-  auto settle = [options = context.options, records, place] {
-    return settle_host_path(options, records, place);
+  std::map<std::string, std::string> holders;
+  const auto take = [&](const api::Object& from, std::string_view machine) {
+    for (const auto& [name, value] : corev1::Node(from).metadata().annotations())
+      if (name.starts_with(kHostPathRecord) && value.starts_with(machine) &&
+          records.emplace(name, value).first->second == value)
+        holders[std::string(name)] += fmt::format(" {}", from.name());
+  };
+  take(*node, "");
+  // This node may have joined after the restore, so the servers tell what was lost.
+  const bool has_files = co_await context.pool.run([path = place.name] { return has_files_at(path); });
+  if (!has_files) {
+    client::ListOptions of_servers;
+    of_servers.label_selector = "node-role.kubernetes.io/control-plane";
+    of_servers.limit = kServersMax;  // A node does not save a list that has a limit.
+    const auto servers = co_await context.client.list(api::resources::kNodes, "", of_servers);
+    for (const api::Object& each : servers.value_or(client::ObjectList()).items)
+      if (each.name() != key.name) take(each, kLostMachine);
+  }
+  auto settle = [options = context.options, records, holders, place] {
+    return settle_host_path(options, records, holders, place);
   };
   MK_CO_ASSIGN(const HostPathRecords changes, co_await context.pool.run(std::move(settle)));
   if (changes.empty()) co_return ok();
@@ -97,9 +125,9 @@ rt::Task<Result<void>> admit_host_path(Context& context, api::places::Place plac
     const auto annotation = change.metadata().annotations()[name];
     value.empty() ? annotation.set_null() : annotation.set(value);
   }
-  MK_CO_TRY(co_await context.client.patch(api::resources::kNodes, key, "", client::PatchType::kMerge,
-                                          change.patch(), client::WriteOptions()));
-  co_return ok();
+  const auto patched = co_await context.client.patch(
+      api::resources::kNodes, key, "", client::PatchType::kMerge, change.patch(), client::WriteOptions());
+  co_return patched.ok() || !place.is_written ? ok() : Result<void>(patched.error());
 }
 
 }  // namespace mk::kubelet
