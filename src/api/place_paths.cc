@@ -126,7 +126,10 @@ std::vector<Place> places_of(corev1::Pod pod, corev1::Volume volume) {
                          !mount.read_only() && !share.read_only()});
         } else if (std::string path =
                        normal_path(fmt::format("{}/{}", volume.host_path().path(), mount.sub_path()));
-                   !is_system_path(path)) {
+                   // Only the node can expand an expression, so the directory around it stands for it.
+                   !is_system_path(mount.sub_path_expr().empty()
+                                       ? path
+                                       : fmt::format("{}/{}", path, mount.sub_path_expr()))) {
           out.push_back({kHostPath, std::move(path), !mount.read_only()});
         }
       }

@@ -44,6 +44,9 @@ TEST_CASE("a template names the places of a workload that has no pod") {
         "deployment a/album: hostPath /srv/photos");
   CHECK(gaps_of(site_from(album(spec_with("hostPath: {path: /}", "subPath: srv/x")))) ==
         "deployment a/album: hostPath /srv/x");
+  CHECK(gaps_of(site_from(album(spec_with("hostPath: {path: /opt}", "subPathExpr: $(N)")))) ==
+        "deployment a/album: hostPath /opt");
+  CHECK(gaps_of(site_from(album(spec_with("hostPath: {path: /var/log}", "subPathExpr: $(N)")))).empty());
   CHECK(gaps_of(site_from(album(spec_with("nfs: {server: nas, path: /x}")))) ==
         "deployment a/album: NFS share nas:/x");
   CHECK(gaps_of(site_from(album(spec_with(kPhotos, "readOnly: true")))).empty());

@@ -39,7 +39,7 @@ UnsavedPlace describe_gap(const Gap& gap) {
                    "only if it needs no backup. To save it, put a claim in its place"};
   out.ns = workload->object.ns();
   // A template alone may name any path, so mk offers only a directory that a pod was allowed to use.
-  if (nodes.empty() || place->name.size() > kPlaceShownMax) return out;
+  if (nodes.empty() || is_system_path(place->name) || place->name.size() > kPlaceShownMax) return out;
   out.node = *nodes.begin();
   out.reason += " on node " + out.node;
   out.command = AdviceStep::on_cluster(
