@@ -188,7 +188,11 @@ Object Site::volume_of(std::string_view ns, std::string_view claim) const {
 std::set<std::string> Site::nodes_with(const Workload& workload, const Place& place) const {
   std::set<std::string> out;
   if (place.kind != Place::Kind::kHostPath) return out;
-  for (auto [at, end] = nodes_by_path_.equal_range(place.name); at != end; ++at) out.insert(at->second);
+  // A template may name any path, also where Pod Security allows its pods none.
+  const Object space = find("namespaces", "", workload.object.ns());
+  const std::string_view level = space ? space.label("pod-security.kubernetes.io/enforce") : "";
+  if (level != "baseline" && level != "restricted")
+    for (auto [at, end] = nodes_by_path_.equal_range(place.name); at != end; ++at) out.insert(at->second);
   for (const Object& pod : workload.pods)
     if (const auto node = corev1::Pod(pod).spec().node_name();
         !node.empty() && corev1::Pod(pod).status().phase() != corev1::PodPhase::kPending &&

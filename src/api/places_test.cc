@@ -110,6 +110,16 @@ TEST_CASE("one annotation opts out a place, a workload or a namespace") {
   CHECK_FALSE(gaps_of(site_from(album(spec) + space("b"))).empty());
 }
 
+TEST_CASE("a template has no files in a namespace that allows no hostPath") {
+  for (const std::string level : {"privileged", "baseline"}) {
+    const Site site = site_from(
+        album(spec_with(kPhotos)) + kTwoNodes +
+        "namespaces: [{metadata: {name: a, labels: {pod-security.kubernetes.io/enforce: " + level + "}}}]");
+    const Workload& workload = site.workloads().front();
+    CHECK(site.nodes_with(workload, workload.places.front()).empty() == (level == "baseline"));
+  }
+}
+
 TEST_CASE("a hostPath is saved with a volume around it on the same node") {
   const auto gaps_with = [](const std::string& name, const std::string& node, const std::string& path) {
     return gaps_of(

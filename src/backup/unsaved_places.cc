@@ -54,12 +54,21 @@ UnsavedPlace describe_gap(const Gap& gap) {
 }  // namespace
 
 void add_unsaved_places(const Site& site, Manifest& manifest) {
-  std::set<std::string, std::less<>> settled(manifest.excluded.begin(), manifest.excluded.end());
-  for (const Entry& entry : manifest.entries) settled.insert(entry.uid);
+  std::set<std::string, std::less<>> saved;
+  for (const Entry& entry : manifest.entries) saved.insert(entry.uid);
+  const auto is_saved = [&saved](const api::Object& volume) { return saved.contains(volume.uid()); };
+  // The opt-out of a volume speaks only for its own namespace.
+  const auto is_settled = [&](const Gap& gap) {
+    const auto has_opted_out = [&](const api::Object& volume) {
+      return std::ranges::count(manifest.excluded, volume.uid()) > 0 &&
+             api::corev1::PersistentVolume(volume).spec().claim_ref().ns() == gap.workload->object.ns();
+    };
+    return !gap.nodes.empty() && std::ranges::count_if(site.volumes_of(*gap.workload, *gap.place),
+                                                       has_opted_out) == std::ssize(gap.nodes);
+  };
   std::map<std::string_view, std::size_t> counts;
-  for (const Gap& gap :
-       site.gaps([&settled](const api::Object& volume) { return settled.contains(volume.uid()); }))
-    if (++counts[gap.workload->object.ns()] <= kNamespacePlacesMax)
+  for (const Gap& gap : site.gaps(is_saved))
+    if (!is_settled(gap) && ++counts[gap.workload->object.ns()] <= kNamespacePlacesMax)
       manifest.unsaved.push_back(describe_gap(gap));
   for (const auto& [ns, count] : counts)
     if (count > kNamespacePlacesMax)

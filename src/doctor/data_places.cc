@@ -31,12 +31,13 @@ struct Coverage {
   bool has_opted_out = false;
 
   // The newest backup has written its result to the volume.
-  void add(const Object& volume, const Place& place) {
+  void add(const Object& volume, const Place& place, std::string_view ns) {
     using namespace api::volume;
     const auto source = corev1::PersistentVolume(volume).spec().host_path();
     const std::string_view reason = volume.annotation(kNotSaved), last = volume.annotation(kLastBackup);
     if (source && !api::places::may_hold_data(source) && last.empty()) return;
-    if (reason == kOptedOut)
+    if (reason == kOptedOut &&
+        (place.is_opted_out || corev1::PersistentVolume(volume).spec().claim_ref().ns() == ns))
       has_opted_out = true;
     else if (!reason.empty() || last.empty())
       lack(place);
@@ -87,7 +88,8 @@ std::map<std::string, api::Json> data_of_workloads(const Cluster& cluster) {
       if (!is_known) out[workload.subject()] = api::JsonObject{{"state", "Unknown"}};
       coverage.has_opted_out |= place.is_opted_out;
       if (gaps.contains(&place)) coverage.lack(place);
-      for (const Object& volume : site.volumes_of(workload, place)) coverage.add(volume, place);
+      for (const Object& volume : site.volumes_of(workload, place))
+        coverage.add(volume, place, workload.object.ns());
     }
     if (api::Json data = coverage.to_json(); !data.is_null())
       out.try_emplace(workload.subject(), std::move(data));
