@@ -91,10 +91,10 @@ Result<void> check_single(const Trashed& chosen, const std::vector<Trashed>& ask
                                   rt::format_time(rt::parse_time(entry.time).value_or(rt::WallTime()))));
   }
   if (shown.size() < 2) return ok();
-  return Error(Reason::kConflict,
-               fmt::format("the trash has several entries of claim {}/{}: {}. Choose one, or "
-                           "delete the others with `mk volume purge ID`",
-                           chosen.entry.ns, chosen.entry.claim, join(shown, "; ")));
+  return Error(Reason::kConflict, fmt::format("the trash has several entries of claim {}/{}: {}. Choose one, "
+                                              "in place of the name of the claim or namespace, or "
+                                              "delete the others with `mk volume purge ID`",
+                                              chosen.entry.ns, chosen.entry.claim, join(shown, "; ")));
 }
 
 }  // namespace
