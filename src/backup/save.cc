@@ -113,6 +113,24 @@ rt::Task<Result<void>> retain_enclosing_volumes(const Run& run, Destination dest
   co_return ok();
 }
 
+// Each backup of such a static volume would contain the earlier ones.
+rt::Task<Result<void>> refuse_enclosing_entries(const Run& run, Destination destination, Manifest& manifest) {
+  MK_CO_ASSIGN(const auto all, co_await run.list(api::volume::kVolumes));
+  for (const api::Object& volume : all) {
+    const auto entry = std::ranges::find(manifest.entries, volume.uid(), &Entry::uid);
+    if (entry == manifest.entries.end() ||
+        volume.label(api::volume::kBackupNode) != snapshots::node_name_of(run.server.options))
+      continue;
+    const bool encloses = co_await run.blocking(
+        [destination, volume] { return lies_in(destination, volumes::directory_of(volume)); });
+    if (encloses)
+      entry->error =
+          fmt::format("it contains the destination {}; choose another, or opt it out with {}=false",
+                      destination.text(), api::volume::kBackup);
+  }
+  co_return ok();
+}
+
 // What makes a backup less useful than it seems. Blocking.
 std::vector<std::string> find_risks(const instance::Options& options, const Destination& destination,
                                     const Manifest& manifest) {
@@ -124,7 +142,7 @@ std::vector<std::string> find_risks(const instance::Options& options, const Dest
     const std::string path = volumes::directory_of(api::Object(std::move(entry.volume_object)));
     // A mirrored volume has a copy on another machine.
     if (!path.empty() && destination.shares_disk_with(path)) beside.push_back(entry.subject());
-    if (lies_in(destination, path))
+    if (entry.error.empty() && lies_in(destination, path))
       out.push_back(fmt::format(
           "{} contains the destination {}, so each backup saves the earlier ones again, and mk keeps "
           "the volume if its claim is deleted. Choose another destination",
@@ -156,6 +174,7 @@ class Saving {
     MK_CO_TRY(co_await save_cluster(run_, directory_));
     MK_CO_TRY(co_await check_password());
     MK_CO_ASSIGN(manifest_, co_await select());
+    MK_CO_TRY(co_await refuse_enclosing_entries(run_, catalog_.destination(), manifest_));
     // restic reuses what a repository has without reading it, so a damaged one gets no new backup.
     for (Entry& entry : manifest_.entries)
       if (const Damage* damage = record_.damage_of(entry.repository);

@@ -77,11 +77,12 @@ class Risks(BackupCase):
         said = shell(cluster, "mk backup restore --claim db --dry-run").stderr
         self.assertIn(f"PersistentVolume {name} retains its data", said)
 
-    def test_a_volume_that_contains_the_destination_is_not_replaced(self) -> None:
+    def test_a_volume_that_contains_the_destination_is_neither_saved_nor_replaced(self) -> None:
         root = pathlib.Path(self.directory())
-        (root / "share/backups").mkdir(parents=True)
-        (root / "share/backups/.mk-backup").touch()
-        (root / "link").symlink_to(root / "share")
+        for file in (root / "apart/backups/.mk-backup", root / "share/file"):
+            file.parent.mkdir(parents=True)
+            file.touch()
+        (root / "link").symlink_to(root / "apart")
         cluster = self.site(str(root / "link/backups"))
         common = {"accessModes": ["ReadWriteOnce"], "storageClassName": ""}
         cluster.api.create(VOLUMES, {"metadata": {"name": "share", "labels": {"mk.io/backup-node": cluster.host.name}},
@@ -89,10 +90,14 @@ class Risks(BackupCase):
         cluster.api.create(CLAIMS.format("default"), {"metadata": {"name": "share"}, "spec": common | {
             "resources": {"requests": {"storage": "1Gi"}}, "volumeName": "share"}})
         eventually(lambda: self.volume(cluster, "share")["status"]["phase"] == "Bound")
-        self.assertIn("contains the destination", shell(cluster, "mk backup now").stdout)
+        self.back_up(cluster)
+        (root / "apart/backups").rename(root / "share/backups")
+        (root / "link").unlink()
+        (root / "link").symlink_to(root / "share")
+        self.assertIn("contains the destination", self.back_up(cluster, 1)["share"]["error"])
         said = self.refusal(cluster, "mk backup restore --claim share --in-place --skip-checks")
         self.assertIn(f"the files of mk in {root}/link/backups", said)
-        self.assertEqual(len(list(root.glob("share/backups/site/snapshots/*"))), 1)
+        self.assertEqual(len(list(root.glob("share/backups/site/snapshots/*"))), 2)
 
     def test_a_restored_site_knows_the_damage_and_the_numbers_of_its_destinations(self) -> None:
         root = pathlib.Path(self.directory())
