@@ -17,6 +17,7 @@
 #include "mk/base/sys_error.h"
 #include "mk/host/disk_use.h"
 #include "mk/rt/clock.h"
+#include "mk/volumes/disks.h"
 #include "mk/volumes/ephemeral.h"
 #include "trash_directory.h"
 
@@ -74,12 +75,17 @@ Result<void> Trash::forget_claim(std::string_view volume) const {
 }
 
 // The first needs no record, because it moves with the data directory. Mirrored volumes change their node.
-std::vector<std::string> Trash::recorded_bases() const {
-  std::vector<std::string> out{
-      real_path(options_.data_dir.substr(0, options_.data_dir.rfind('/')) + "/storage")};
-  for (const std::string& name : names_in(state_file("disks")))
-    if (auto base = read_file(state_file("disks/" + name)); base.ok() && is_trash_id(name))
+std::vector<std::string> recorded_trash_bases(const std::string& data_dir) {
+  std::vector<std::string> out{real_path(data_dir.substr(0, data_dir.rfind('/')) + "/storage")};
+  const std::string records = data_dir + "/trash/disks/";
+  for (const std::string& name : names_in(records))
+    if (auto base = read_file(records + name); base.ok() && is_trash_id(name))
       out.push_back(*std::move(base));
+  return out;
+}
+
+std::vector<std::string> Trash::recorded_bases() const {
+  std::vector<std::string> out = recorded_trash_bases(options_.data_dir);
   for (const std::string& name : names_in(std::string(api::mirror::kMountRoot)))
     out.push_back(fmt::format("{}/{}", api::mirror::kMountRoot, name));
   return out;

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "mk/base/result.h"
 
@@ -22,5 +23,8 @@ DiskEntry entry_above(const std::string& path, const std::string& table);
 // `recorded`. `cure` says how to give up the latter.
 Result<void> check_disk_mounted(const std::string& path, const MountTables& tables = {},
                                 const std::string& recorded = "", const std::string& cure = "");
+
+// The directories in which the node with this data directory has made a trash.
+std::vector<std::string> recorded_trash_bases(const std::string& data_dir);
 
 }  // namespace mk::volumes

@@ -29,9 +29,12 @@ restic::Outcome describe_path(const KubeletOptions& options, const restic::JobIt
   for (const std::string& each : {data, options.data_dir, options.local_path_folder})
     if (!each.empty() && api::places::lies_within(real_path(each), out.real_path)) own = each;
   // A pod that runs as root could read the deleted volumes of other namespaces.
-  if (const std::string trash = out.real_path + "/" + volumes::kTrashDirectory;
-      own.empty() && has_files_at(trash))
-    own = trash;
+  std::vector<std::string> bases = volumes::recorded_trash_bases(options.data_dir);
+  bases.push_back(out.real_path);
+  for (const std::string& base : bases)
+    if (const std::string trash = base + "/" + volumes::kTrashDirectory;
+        own.empty() && api::places::lies_within(real_path(base), out.real_path) && has_files_at(trash))
+      own = trash;
   if (!own.empty()) out.error = "it overlaps with the files of mk in " + own;
   if (const auto mounted = volumes::check_disk_mounted(out.real_path); !mounted.ok())
     out.error = mounted.error().message();
