@@ -55,8 +55,8 @@ Result<HostPathRecords> settle_host_path(const KubeletOptions& options, const Ho
       return Error(
           Reason::kNotFound,
           fmt::format("the hostPath {} had data before a restore or on an earlier machine, and is in no "
-                      "backup; mount its disk "
-                      "or copy the files there. To start empty, run `mk kubectl annotate node{} {}-`",
+                      "backup; mount its disk or copy the files there. To start empty, run "
+                      "`mk kubectl annotate node{} {}-`",
                       path, holders.at(key), key));
   }
   const std::string key = fmt::format("{}{}{}", kHostPathRecord, pki::sha256_hex(place.name).substr(0, 16),

@@ -3,8 +3,9 @@
 import json
 import os
 import pathlib
+import shutil
 
-from lab.backups import VOLUMES, BackupCase, fill_with_odd_files, tree
+from lab.backups import CLAIMS, VOLUMES, BackupCase, fill_with_odd_files, tree
 from lab.fixture import deployment
 from lab.manual import shell
 from lab.wait import eventually
@@ -30,6 +31,109 @@ def directory(cluster, name):
     path = pathlib.Path(os.path.realpath(cluster.host.folder), name)
     path.mkdir()
     return path
+
+
+def static_claim(cluster, name, source, is_pinned=True):
+    common = {"accessModes": ["ReadWriteOnce"], "storageClassName": ""}
+    term = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": [cluster.host.name]}]}
+    affinity = {"nodeAffinity": {"required": {"nodeSelectorTerms": [term]}}} if is_pinned else {}
+    cluster.api.create(VOLUMES, {"metadata": {"name": name}, "spec": common | source | affinity | {"capacity": {"storage": "1Gi"}}})
+    cluster.api.create(CLAIMS.format("default"), {"metadata": {"name": name}, "spec": common | {
+        "volumeName": name, "resources": {"requests": {"storage": "1Gi"}}}})
+    eventually(lambda: cluster.api.get(f"{CLAIMS.format('default')}/{name}")["status"]["phase"] == "Bound", 60)
+    return {"persistentVolumeClaim": {"claimName": name}}
+
+
+def stop_album(cluster):
+    cluster.mk_kubectl("scale", "deployment", "album", "--replicas=0")
+    eventually(lambda: not cluster.pods("default", "app=album"), 60, "the end of the pod")
+
+
+def wait_event(cluster, text):
+    return eventually(lambda: [each["message"] for each in cluster.api.get("/api/v1/namespaces/default/events")["items"]
+                               if text in each["message"]], 120, f"an event with {text}")[0]
+
+
+def list_path(cluster, path):
+    config = {"nodePathMap": [{"node": cluster.host.name, "paths": [str(path)]}]}
+    cluster.api.create("/api/v1/namespaces/kube-system/configmaps",
+                       {"metadata": {"name": "local-path-config"}, "data": {"config.json": json.dumps(config)}})
+
+
+class StaticVolumes(BackupCase):
+    def test_the_files_of_a_stopped_pod_on_a_second_node_are_named(self):
+        cluster = self.site(self.directory())
+        photos = directory(cluster, "photos")
+        (photos / "one").write_text("wedding")
+        cluster.api.create(DEPLOYMENTS, album(static_claim(cluster, "photos", {"hostPath": {"path": str(photos)}}, False)))
+        self.ready_pod(cluster, "album")
+        self.back_up(cluster)
+        till = self.agent(cluster).host.name
+        cluster.mk_kubectl("cordon", cluster.host.name)
+        cluster.mk_kubectl("rollout", "restart", "deployment", "album")
+        self.ready_pod(cluster, "album", node=till)
+        stop_album(cluster)
+        self.assertIn(f"where pods have used it too: {till}", shell(cluster, "mk backup now").stdout)
+        self.assertIn("default/photos", self.refusal(cluster, f"mk node remove {till}"))
+
+    def test_a_link_in_place_of_a_parent_is_not_followed_and_inner_volumes_and_files_are_named(self):
+        cluster = self.site(self.directory())
+        outer, outside = directory(cluster, "outer"), directory(cluster, "outside")
+        for file in (outer / "parent/data/own", outer / "later/own", outside / "data/foreign"):
+            file.parent.mkdir(parents=True)
+            file.write_text("text")
+        static_claim(cluster, "inner", {"local": {"path": f"{outer}/parent/data"}})
+        self.back_up(cluster)
+        static_claim(cluster, "outer", {"local": {"path": str(outer)}})
+        static_claim(cluster, "later", {"local": {"path": f"{outer}/later"}})
+        static_claim(cluster, "file", {"hostPath": {"path": f"{outside}/data/foreign", "type": "File"}})
+        said = shell(cluster, "mk backup now").stdout
+        self.assertIn("can redirect its path", said)
+        self.assertIn("no file or device", said)
+        (outer / "parent").rename(outer / "former")
+        (outer / "parent").symlink_to(outside)
+        self.assertIn("leads elsewhere", self.back_up(cluster, 1)["inner"]["error"])
+        self.assertIn("leads elsewhere", self.refusal(cluster, "mk backup restore --claim inner --in-place"))
+        self.assertEqual(os.listdir(outside / "data"), ["foreign"])
+
+    def test_a_disk_that_was_empty_at_its_first_use_is_missed(self):
+        cluster = self.site(self.directory())
+        static, adopted = directory(cluster, "static"), directory(cluster, "adopted")
+        for point in (static, adopted):
+            cluster.host.run("mount", "-t", "tmpfs", "disk", str(point))
+        static_claim(cluster, "static", {"local": {"path": str(static)}})
+        shell(cluster, f"mk volume adopt default/adopted {cluster.host.name} {adopted}")
+        cluster.api.create(DEPLOYMENTS, album({}, volumes=[
+            {"name": name, "persistentVolumeClaim": {"claimName": claim}} for name, claim in [("photos", "adopted"), ("more", "static")]]))
+        cluster.mk_kubectl("patch", "deployment", "album", "--type=json", "-p", json.dumps([
+            {"op": "add", "path": "/spec/template/spec/containers/0/volumeMounts/-", "value": {"name": "more", "mountPath": "/more"}}]))
+        cluster.mk_kubectl("rollout", "status", "deployment", "album")
+        stop_album(cluster)
+        cluster.host.run("umount", str(static), str(adopted))
+        entries = self.back_up(cluster, 1)
+        for claim in ("static", "adopted"):
+            self.assertIn("its disk is not mounted", entries[claim]["error"])
+
+
+class AdoptedDirectories(BackupCase):
+    def test_one_gets_neither_the_volumes_nor_the_trash_of_others(self):
+        cluster = self.site(None)
+        disk, films = directory(cluster, "disk"), directory(cluster, "films")
+        adopt = f"mk volume adopt default/library {cluster.host.name} "
+        list_path(cluster, directory(cluster, "disk/volumes"))
+        self.assertIn("for new volumes", self.refusal(cluster, adopt + str(disk)))
+        cluster.exec("default", self.run_app(cluster, "db"), "touch", "/db/rows")
+        cluster.mk_kubectl("delete", "deployment/db", "pvc/db")
+        eventually(lambda: not cluster.api.get(VOLUMES)["items"], 60, "the deletion of the volume")
+        cluster.mk_kubectl("delete", "-n", "kube-system", "configmap", "local-path-config")
+        for path in (disk, disk / "volumes"):
+            self.assertIn(".mk-trash", self.refusal(cluster, adopt + str(path)))
+        shell(cluster, adopt + str(films))
+        list_path(cluster, films / "volumes")
+        cluster.api.create(CLAIMS.format("default"), {"metadata": {"name": "new"}, "spec": {
+            "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}}})
+        cluster.api.create(DEPLOYMENTS, album({"persistentVolumeClaim": {"claimName": "new"}}))
+        wait_event(cluster, "overlaps with the adopted volume")
 
 
 class HostPaths(BackupCase):
@@ -112,6 +216,35 @@ class HostPaths(BackupCase):
 
 
 class LostHostPath(BackupCase):
+    def test_its_pod_waits_on_the_same_machine_but_an_agent_and_a_cache_do_not(self):
+        disk = pathlib.Path(self.directory())  # A restore brings back the files beside the server's settings.
+        (disk / "backups").mkdir()
+        (disk / "backups/.mk-backup").touch()
+        cluster = self.site(str(disk / "backups"))
+        paths = {name: disk / name for name in ("album", "agent", "cache")}
+        for name, path in paths.items():
+            path.mkdir()
+            (path / "file").write_text(name)
+            workload = deployment(name, 1, None, {"terminationGracePeriodSeconds": 1, "volumes": [
+                {"name": "data", "hostPath": {"path": str(path)}}]}, volumeMounts=[{"name": "data", "mountPath": "/data"}])
+            if name == "agent":
+                workload = {"metadata": {"name": name}, "spec": {key: workload["spec"][key] for key in ("selector", "template")}}
+            cluster.api.create(DEPLOYMENTS.replace("deployments", "daemonsets") if name == "agent" else DEPLOYMENTS, workload)
+            self.ready_pod(cluster, name)
+        cluster.mk_kubectl("annotate", "deployment", "cache", "mk.io/backup=false")
+        self.back_up(cluster)
+        cluster.mk_kubectl("delete", "deployment/album", "deployment/cache", "daemonset/agent")
+        eventually(lambda: not cluster.pods("default", "app"), 60, "the end of the pods")
+        for path in paths.values():
+            shutil.rmtree(path)
+        pathlib.Path(cluster.host.folder, "password").write_text(shell(cluster, "mk backup password").stdout)
+        cluster.stop()
+        shell(cluster, f"mk backup restore --site --backup-password-file {cluster.host.folder}/password")
+        cluster.start()
+        wait_event(cluster, f"the hostPath {paths['album']} had data")
+        eventually(lambda: paths["agent"].exists() and paths["cache"].exists(), 60, "the start of the other pods")
+        self.assertFalse(paths["album"].exists())
+
     def test_its_pod_waits_on_the_new_machine_until_the_owner_decides(self):
         destination = self.directory()
         old = self.site(destination)
@@ -156,6 +289,8 @@ class Mounts(BackupCase):
         self.back_up(cluster)
         self.assertEqual((state(cluster), data_of(cluster, "db")["state"]), ("Good", "Saved"))
         cluster.mk_kubectl("annotate", "namespace", "default", "mk.io/backup=false")
+        self.assertIn("db", self.back_up(cluster))
+        cluster.mk_kubectl("annotate", "pvc", "db", "mk.io/backup-")
         self.assertNotIn("db", self.back_up(cluster))
         self.assertEqual((state(cluster), data_of(cluster, "db")["state"]), ("Good", "OptedOut"))
 
