@@ -74,7 +74,8 @@ MANAGED_KEYS = {
                               "`present` or `missing`, as the node has found the directory; set `start-empty` to accept a loss"),
     "mk.io/adopted": ("PersistentVolume annotation", "the directory that `mk volume adopt` has made it of"),
     "mk.io/namespace-uid": ("PersistentVolume annotation", "the namespace whose claims may get its retained directory"),
-    "host-path.mk.io/": ("Node annotation", "followed by a digest: a machine's id, and a `hostPath` that a pod has written to, or with `-read` has only read"),
+    "host-path.mk.io/": ("Node annotation", "followed by a digest: a machine's id, and a `hostPath` that a pod has written to, "
+                         "or with `-read` has only read"),
     "withheld.mk.io/": ("PersistentVolume annotation",
                         "followed by a node's name: another machine has taken that name; remove it to hand the volume over"),
     "mk.io/trash-retention": ("PersistentVolume annotation", "how long its data stays in the trash, such as `12h` or `0`"),

@@ -111,6 +111,17 @@ static bool is_predecessor(const Object& volume, const Object& wanted, const Obj
          hold_of(volume).mode == HoldMode::kNone;
 }
 
+// The pods of an adopted directory could read a volume in it.
+static Result<Object> outside_adopted(Object wanted, const std::vector<Object>& others) {
+  for (const Object& other : others)
+    if (api::places::is_adopted(other) &&
+        volumes::localpath::paths_overlap(volumes::directory_of(wanted), volumes::directory_of(other)))
+      return Error(Reason::kInvalid, fmt::format("the path {} overlaps with the adopted volume {}; choose "
+                                                 "another directory for new volumes",
+                                                 volumes::directory_of(wanted), other.name()));
+  return wanted;
+}
+
 // A second PersistentVolume would share the directory with the first, so the first one is bound again.
 rt::Task<Result<void>> LocalPathProvisioner::reuse(Object volume, Object claim) {
   if (refers_to(volume, claim)) co_return ok();
@@ -172,14 +183,7 @@ rt::Task<Result<void>> LocalPathProvisioner::provision(Object claim) {
                         "use .PVName in pathPattern",
                         volumes::directory_of(wanted), other.name()));
   }
-  for (const Object& other : volumes_.by_index(kVolumesByNode, node_name))
-    if (planned.ok() && api::places::is_adopted(other) &&
-        volumes::localpath::paths_overlap(volumes::directory_of(*planned), volumes::directory_of(other)))
-      planned = Error(
-          Reason::kInvalid,
-          fmt::format(
-              "the path {} overlaps with the adopted volume {}; choose another directory for new volumes",
-              volumes::directory_of(*planned), other.name()));
+  if (planned.ok()) planned = outside_adopted(*planned, volumes_.by_index(kVolumesByNode, node_name));
   if (!planned.ok()) {
     const std::string why(planned.error().message());
     if (planned.error().is(Reason::kServiceUnavailable) ||

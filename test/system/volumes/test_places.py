@@ -37,7 +37,8 @@ def static_claim(cluster, name, source, is_pinned=True):
     common = {"accessModes": ["ReadWriteOnce"], "storageClassName": ""}
     term = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": [cluster.host.name]}]}
     affinity = {"nodeAffinity": {"required": {"nodeSelectorTerms": [term]}}} if is_pinned else {}
-    cluster.api.create(VOLUMES, {"metadata": {"name": name}, "spec": common | source | affinity | {"capacity": {"storage": "1Gi"}}})
+    cluster.api.create(VOLUMES, {"metadata": {"name": name},
+                                 "spec": common | source | affinity | {"capacity": {"storage": "1Gi"}}})
     cluster.api.create(CLAIMS.format("default"), {"metadata": {"name": name}, "spec": common | {
         "volumeName": name, "resources": {"requests": {"storage": "1Gi"}}}})
     eventually(lambda: cluster.api.get(f"{CLAIMS.format('default')}/{name}")["status"]["phase"] == "Bound", 60)
@@ -103,11 +104,11 @@ class StaticVolumes(BackupCase):
             cluster.host.run("mount", "-t", "tmpfs", "disk", str(point))
         static_claim(cluster, "static", {"local": {"path": str(static)}})
         shell(cluster, f"mk volume adopt default/adopted {cluster.host.name} {adopted}")
-        cluster.api.create(DEPLOYMENTS, album({}, volumes=[
-            {"name": name, "persistentVolumeClaim": {"claimName": claim}} for name, claim in [("photos", "adopted"), ("more", "static")]]))
-        cluster.mk_kubectl("patch", "deployment", "album", "--type=json", "-p", json.dumps([
-            {"op": "add", "path": "/spec/template/spec/containers/0/volumeMounts/-", "value": {"name": "more", "mountPath": "/more"}}]))
-        cluster.mk_kubectl("rollout", "status", "deployment", "album")
+        volumes = [{"name": name, "persistentVolumeClaim": {"claimName": name}} for name in ("static", "adopted")]
+        mounts = [{"name": each["name"], "mountPath": "/" + each["name"]} for each in volumes]
+        cluster.api.create(DEPLOYMENTS, deployment("album", 1, None, {"terminationGracePeriodSeconds": 1, "volumes": volumes},
+                                                   volumeMounts=mounts))
+        self.ready_pod(cluster, "album")
         stop_album(cluster)
         cluster.host.run("umount", str(static), str(adopted))
         entries = self.back_up(cluster, 1)
