@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <filesystem>
 
+#include "mk/api/host_path_marks.h"
 #include "mk/api/places.h"
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
@@ -50,7 +51,7 @@ std::string_view recorded_path(std::string_view record) {
 std::set<std::string> recorded_paths(const Object& node) {
   std::set<std::string> out;
   for (const auto& [key, value] : corev1::Node(node).metadata().annotations())
-    if (key.starts_with(kHostPathRecord) && !value.starts_with(kLostMachine))
+    if (key.starts_with(kHostPathRecord) && !key.ends_with(kReadSuffix) && !value.starts_with(kLostMachine))
       out.emplace(recorded_path(value));
   return out;
 }
@@ -125,7 +126,10 @@ std::vector<Place> places_of(corev1::Pod pod, corev1::Volume volume) {
                          !mount.read_only() && !share.read_only()});
         } else if (std::string path =
                        normal_path(fmt::format("{}/{}", volume.host_path().path(), mount.sub_path()));
-                   !is_system_path(path)) {
+                   // Only the node can expand an expression, so the directory around it stands for it.
+                   !is_system_path(mount.sub_path_expr().empty()
+                                       ? path
+                                       : fmt::format("{}/{}", path, mount.sub_path_expr()))) {
           out.push_back({kHostPath, std::move(path), !mount.read_only()});
         }
       }

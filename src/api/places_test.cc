@@ -44,6 +44,9 @@ TEST_CASE("a template names the places of a workload that has no pod") {
         "deployment a/album: hostPath /srv/photos");
   CHECK(gaps_of(site_from(album(spec_with("hostPath: {path: /}", "subPath: srv/x")))) ==
         "deployment a/album: hostPath /srv/x");
+  CHECK(gaps_of(site_from(album(spec_with("hostPath: {path: /opt}", "subPathExpr: $(N)")))) ==
+        "deployment a/album: hostPath /opt");
+  CHECK(gaps_of(site_from(album(spec_with("hostPath: {path: /var/log}", "subPathExpr: $(N)")))).empty());
   CHECK(gaps_of(site_from(album(spec_with("nfs: {server: nas, path: /x}")))) ==
         "deployment a/album: NFS share nas:/x");
   CHECK(gaps_of(site_from(album(spec_with(kPhotos, "readOnly: true")))).empty());
@@ -105,6 +108,16 @@ TEST_CASE("one annotation opts out a place, a workload or a namespace") {
   };
   CHECK(gaps_of(site_from(album(spec) + space("a"))).empty());
   CHECK_FALSE(gaps_of(site_from(album(spec) + space("b"))).empty());
+}
+
+TEST_CASE("a template has no files in a namespace that allows no hostPath") {
+  for (const std::string level : {"privileged", "baseline"}) {
+    const Site site = site_from(
+        album(spec_with(kPhotos)) + kTwoNodes +
+        "namespaces: [{metadata: {name: a, labels: {pod-security.kubernetes.io/enforce: " + level + "}}}]");
+    const Workload& workload = site.workloads().front();
+    CHECK(site.nodes_with(workload, workload.places.front()).empty() == (level == "baseline"));
+  }
 }
 
 TEST_CASE("a hostPath is saved with a volume around it on the same node") {
