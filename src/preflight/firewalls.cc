@@ -5,6 +5,7 @@
 #include <map>
 
 #include "mk/base/files.h"
+#include "mk/base/finding.h"
 #include "mk/base/strings.h"
 #include "mk/firewall/host_firewall.h"
 #include "mk/firewall/iptables.h"

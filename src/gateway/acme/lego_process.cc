@@ -14,6 +14,7 @@
 #include "mk/rt/fd.h"
 #include "mk/rt/frames.h"
 #include "mk/rt/process.h"
+#include "table/text.h"
 
 // The process mk-lego. Whatever it starts ends with it, and its parent limits its time.
 namespace mk::gateway {

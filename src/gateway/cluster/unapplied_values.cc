@@ -4,6 +4,7 @@
 
 #include "mk/base/strings.h"
 #include "table/patterns.h"
+#include "table/text.h"
 
 namespace mk::gateway {
 namespace {

@@ -12,6 +12,7 @@ namespace {
 
 void close_socket(int port, Translation& translation) {
   std::vector<IpRange> nodes;
+  nodes.reserve(translation.environment.node_addresses.size());
   for (const IpAddress& each : translation.environment.node_addresses) nodes.push_back(IpSet::only(each));
   for (Binding& each : translation.table.bindings)
     if (each.door.port == port) each.only_for = IpSet(nodes).ranges();

@@ -308,6 +308,7 @@ std::string Options::proxy_protocol_text() const {
   const std::vector<IpRange> http = proxy_protocol_at(kHttpPort), https = proxy_protocol_at(kHttpsPort);
   if (http == https) return ranges_text(http);
   std::vector<std::string> items;
+  items.reserve(http.size() + https.size());
   for (const IpRange& each : http) items.push_back("web=" + each.str());
   for (const IpRange& each : https) items.push_back("websecure=" + each.str());
   return join(items, ",");

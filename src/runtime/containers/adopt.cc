@@ -35,6 +35,7 @@ rt::Task<Result<void>> RuncRuntime::start() {
         if (container.state == ContainerState::kCreated) MK_CO_TRY(co_await remove_container(container.id));
   sweep_rootfs();
   std::vector<std::string> ids;
+  ids.reserve(sandboxes_.size());
   for (const auto& [id, sandbox] : sandboxes_) ids.push_back(id);
   if (network_ != nullptr) co_await network_->keep_only(std::move(ids));
   // What the pods of an earlier life had may be in the kernel still, though they have ended meanwhile.

@@ -209,6 +209,8 @@ class TestFirewall(OnOneMachine):
         neighbour.run("ip", "route", "add", pod_ip, "via", self.host.address)
         fetch = lambda *where: neighbour.run("busybox", "sh", "-c", FETCH, *where, check=False).stdout  # noqa: E731
         self.assertEqual(fetch(pod_ip, "8080"), "")
+        self.assertEqual(fetch(self.host.address, "8081"), "")
+        self.host.run("iptables", "-I", "INPUT", "-p", "tcp", "--dport", "8081", "-j", "ACCEPT")
         self.assertIn("found\n", fetch(self.host.address, "8081"))
 
 

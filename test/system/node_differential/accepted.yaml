@@ -6,6 +6,8 @@ routes:
 "`eth0`":
   - {place: address eth0 inet6, kubelet: 'fe80::.*', mk: <absent>}
   - {place: 'sysctl net/ipv./conf/eth0/(accept_ra|arp_notify)', mk: '0\\n'}
+"`ip_forward`":
+  - {place: sysctl net/ipv4/ip_forward, mk: '2\\n', case: "'hostNetwork': True"}
 "`/etc/hosts`":
   - {place: mount /etc/hosts, mk: '\w+ ro,.*', case: &read-only "'readOnlyRootFilesystem': True"}
   - {place: '(writing|change) /etc/hosts', mk: '.*Read-only file system', case: *read-only}

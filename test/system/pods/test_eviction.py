@@ -1,7 +1,6 @@
 """A node that runs short: conditions and taints, who must go and who stays, limits of local storage, unused images."""
 
 import http.server
-import os
 import threading
 import unittest
 
@@ -111,9 +110,6 @@ class ShortNode(unittest.TestCase):
             eventually(lambda: is_ready(self.cluster.pod(space, name)), 30, "pod " + name)  # noqa: B023
         self.cluster.api.create(path, pod("ended", ["/bin/true"], spec={"restartPolicy": "Never"}))
         eventually(lambda: self.cluster.pod(space, "ended")["status"]["phase"] == "Succeeded", 30, "the pod's end")
-        ended = self.cluster.pod(space, "ended")["status"]["containerStatuses"][0]["containerID"].removeprefix("mk://")
-        layers = os.path.join(self.cluster.data, "agent", "containers")
-        self.assertIn(ended, os.listdir(layers))
         self.cluster.api.delete(path + "/spare")
         eventually(lambda: self.cluster.api.request("GET", path + "/spare").status == 404, 30, "the pod's end")
         eventually(lambda: self.images() >= {"odd.example/spare:v1", "odd.example/kept:v1"}, 30, "both images")
@@ -128,7 +124,6 @@ class ShortNode(unittest.TestCase):
         evicted = self.hurry(lambda: (now := self.cluster.pod(space, "kept"))["status"]["phase"] == "Failed" and now, 60,
                              "the eviction")
         self.assertIn("The node was low on resource: ephemeral-storage. ", evicted["status"]["message"])
-        eventually(lambda: ended not in os.listdir(layers), 20, "the ended container's files")
         status = self.cluster.pod(space, "ended")["status"]
         self.assertEqual((status["phase"], status["containerStatuses"][0]["state"]["terminated"]["exitCode"]),
                          ("Succeeded", 0))

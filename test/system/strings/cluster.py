@@ -72,7 +72,7 @@ class TenantCluster(Cluster):
         """After its start, the node saves its state, and its check of the network has links of its own for a moment."""
         assert os.path.exists(self.data + "/agent/offline/state")
         judge = Judge(self.host)
-        has_only_pods = self.host.run("ip", "-brief", "link").stdout.count("vethmk") == 2
+        has_only_pods = len(re.findall(r"^vethmk\w", self.host.run("ip", "-brief", "link").stdout, re.M)) == 2
         return has_only_pods and not judge.changes(allow_own=False) and judge
 
     def _fill(self, namespace):

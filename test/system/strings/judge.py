@@ -12,7 +12,8 @@ from strings.values import MARK
 UID, CONTAINER = "[0-9a-f-]{36}", "[0-9a-f]{64}"
 # A new entry of these names belongs to a pod or a claim of the tenant. It must go when they do.
 OWN = re.compile(rf"/data/(agent/(pods/{UID}|containers/{CONTAINER}|log/pods/tenant_[\w.-]+_{UID}|run/pods/{UID}-\d+"
-                 rf"|run/runc/{CONTAINER}|(local-path|trash/claims)/pvc-{UID})|storage/pvc-{UID}_tenant_[\w.-]+)(/|$)"
+                 rf"|run/runc/{CONTAINER}|(local-path(-places)?|trash/claims)/pvc-{UID})"
+                 rf"|storage/pvc-{UID}_tenant_[\w.-]+)(/|$)"
                  rf"|^/run/mk/agent-\w+/(pods/{UID}-\d+|runc/{CONTAINER})(/|$)")
 # mk rewrites these files, so only their modes and owners count.
 REWRITTEN = re.compile(r"/mk\.log$|/data/(server/db/[\w.-]+|agent/(offline/state|network/ipam\.json|images/index/[\w.]+))$")
@@ -20,7 +21,8 @@ REWRITTEN = re.compile(r"/mk\.log$|/data/(server/db/[\w.-]+|agent/(offline/state
 TRANSIENT = re.compile(r"/data/server/db/(log/([0-9a-f]+\.log|spare-\d+)|checkpoint\.db)$"
                        r"|^/run/mk/health-\w+/[a-z-]+$|^/run/mount/utab")
 # The rules, links and routes that a pod, a Service, a policy or a node adds for itself.
-OWN_NETWORK = re.compile(r"iptables \w+ (:|-A )MK-|nftables \w+ mk-|link vethmk|route 10\.42\.[1-9]\d*\.0/24 ")
+OWN_NETWORK = re.compile(r"iptables \w+ (:|-A )MK-|nftables \w+ mk-|link vethmk|route 10\.42\.[1-9]\d*\.0/24 "
+                         r"|route (local )?10\.42\.0\.\d+ dev vethmk\w")
 # The proxy keeps a map and a rule for each endpoint of the largest Service so far. The maps' elements are compared.
 SHARED_BY_SERVICES = re.compile(r'nftables (map|rule) mk-services .*"@?endpoint-\d+".*} $')
 SYSCTLS = r"^(net\.|kernel\.(hostname|domainname|shm|msg|sem)|fs\.mqueue)"  # those of the host's namespaces
@@ -63,7 +65,7 @@ def rules(host):
     for entry in json.loads(host.run("nft", "--json", "--stateless", "list", "ruleset").stdout)["nftables"][1:]:
         [(kind, body)] = entry.items()
         table = body.get("table", body.get("name"))
-        if table not in ("filter", "nat"):  # which iptables has shown
+        if table not in ("filter", "nat", "mangle", "security"):  # which iptables has shown
             del body["handle"]
             for element in ["", *body.pop("elem", [])]:
                 if not SHARED_BY_SERVICES.match(line := f"nftables {kind} {table} {json.dumps(body)} {element}"):

@@ -54,10 +54,19 @@ inline const char* set_sysctl(const char* setting) {
   return good ? nullptr : path;
 }
 
+// A new namespace inherits the value 2 with which mk turns forwarding on, and scripts compare it with 1.
+inline void show_usual_forwarding() {
+  const int fd = open("/proc/sys/net/ipv4/ip_forward", O_RDONLY | O_CLOEXEC);
+  char value = 0;
+  if (fd >= 0 && read(fd, &value, 1) == 1 && value == '2') set_sysctl("net.ipv4.ip_forward=1");
+  if (fd >= 0) close(fd);
+}
+
 // Of the namespaces this process is in.
 inline const char* configure_namespaces(const Options& options) {
   if (options.net)
     if (const char* failed = loopback_up()) return failed;
+  if (options.net) show_usual_forwarding();
   if (options.uts && options.hostname != nullptr &&
       sethostname(options.hostname, strlen(options.hostname)) != 0)
     return "set the hostname";
