@@ -57,13 +57,13 @@ class Site(BackupCase):
         page.sees("Bakery North", "ErrImageNeverPull")
         shell(cluster, "kubectl delete pod passing")
         page.sees("No problems found", "Applications 2", "1 of 1", "0 of 2", "no backup has been made of it",
-                  "None in the last hour")
+                  "None in the last hour", "Not saved: claim orders")
         eventually(lambda: self.links() == ["http://shop.local/"], 60, "the link to the shop")
         self.assertNotIn("Back up now", page.text())
         page.click("Allow changes")
         shell(cluster, "mk backup password")
         page.click("Back up now")
-        page.sees("Backup 1 is saved", "1 of 2", seconds=60)
+        page.sees("Backup 1 is saved", "1 of 2", "Opted out", seconds=60)
 
         shell(cluster, "kubectl set resources deployment orders --requests cpu=250")
         page.sees("1 thing is wrong", "requests cpu 250", "Dry run", seconds=120)

@@ -1,7 +1,7 @@
-// The workloads outside kube-system, each with its state and its addresses, as `mk status` lists them.
+// The workloads outside kube-system, each with its state, its addresses and the backup of its data, as `mk status` lists them.
 
 import type { JSX } from 'preact';
-import { joined, link, Table } from './facts';
+import { ago, joined, link, Table } from './facts';
 import { type Feed, useObjects } from './feed';
 import type { Application, Status } from './findings';
 import { Section, State, usePaged } from './parts';
@@ -28,6 +28,12 @@ export function addressesOf(application: Application | undefined): JSX.Element[]
   );
 }
 
+function backupOf({ data }: Application): JSX.Element | string | undefined {
+  if (data?.state === 'Saved') return <>Saved {ago(data.time)}</>;
+  if (data?.state === 'NotSaved') return <span class="state bad">Not saved: {data.place}</span>;
+  return data?.state === 'OptedOut' ? 'Opted out' : data?.state;
+}
+
 export function Applications({ status }: { status?: Status }): JSX.Element | null {
   const [shown, more] = usePaged(status?.applications ?? [], 12);
   if (!status) return null;
@@ -37,11 +43,12 @@ export function Applications({ status }: { status?: Status }): JSX.Element | nul
     <State key="state" text={each.state} />,
     `${each.ready} of ${each.wanted}`,
     addressesOf(each),
+    backupOf(each),
   ]);
   const unknown = status.unknown.applications;
   return (
     <Section title="Applications" count={unknown ? undefined : status.applications.length}>
-      {unknown ? <p class="none">Unknown: {unknown}.</p> : <Table compact columns={['Name', 'Namespace', 'State', 'Ready pods', 'Address']} rows={rows} />}
+      {unknown ? <p class="none">Unknown: {unknown}.</p> : <Table compact columns={['Name', 'Namespace', 'State', 'Ready pods', 'Address', 'Backup']} rows={rows} />}
       {more}
     </Section>
   );

@@ -43,6 +43,7 @@ export interface Application {
   ready: number;
   wanted: number;
   addresses: string[];
+  data?: { state: string; time?: string; place?: string }; // absent if it writes to no place
 }
 
 /** What `mk status -o json` prints. */
