@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <filesystem>
 
+#include "mk/api/places.h"
 #include "mk/api/second_networks.h"
 #include "mk/base/c_string.h"
 #include "mk/base/strings.h"
@@ -19,10 +20,6 @@ namespace {
 // The port of the load balancer through which the kubelet of k3s reaches the API on every node.
 constexpr std::string_view kLocalApiPort = "6444";
 
-bool is_at_or_below(std::string_view path, std::string_view directory) {
-  return path.starts_with(directory) && (path.size() == directory.size() || path[directory.size()] == '/');
-}
-
 // mk shows its own directory at the default path, which a link or a mount there prevents.
 void review_kubelet_dir(MigrationPlan& plan) {
   const K3s& k3s = plan.to_do.from;
@@ -34,7 +31,7 @@ void review_kubelet_dir(MigrationPlan& plan) {
   std::vector<std::string> plugins;
   for (const auto& pod : plan.cluster.pods)
     if (std::ranges::any_of(api::list(pod, "spec.volumes"), [&k3s](const api::Json& volume) {
-          return is_at_or_below(api::str(volume, "hostPath.path"), k3s.kubelet_dir);
+          return api::places::lies_within(api::str(volume, "hostPath.path"), k3s.kubelet_dir);
         }))
       plugins.push_back(full_name_of(pod));
   const std::string text =

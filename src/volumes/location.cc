@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "mk/api/places.h"
 #include "mk/api/views/storagev1.h"
 #include "mk/base/strings.h"
 #include "mk/volumes/local_path.h"
@@ -126,8 +127,7 @@ Result<std::vector<std::string>> configured_paths(const Object& config, std::str
 }
 
 bool paths_overlap(std::string_view one, std::string_view other) {
-  if (one.size() > other.size()) std::swap(one, other);
-  return other.starts_with(one) && (other.size() == one.size() || other[one.size()] == '/');
+  return api::places::lies_within(one, other) || api::places::lies_within(other, one);
 }
 
 }  // namespace mk::volumes::localpath
