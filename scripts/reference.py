@@ -73,6 +73,8 @@ MANAGED_KEYS = {
     "mk.io/local-path-data": ("PersistentVolume annotation",
                               "`present` or `missing`, as the node has found the directory; set `start-empty` to accept a loss"),
     "mk.io/adopted": ("PersistentVolume annotation", "the directory that `mk volume adopt` has made it of"),
+    "mk.io/awaited-mounts": ("PersistentVolume annotation",
+                             "the file systems inside it that a restore could not bring back; remove it to start without them"),
     "mk.io/namespace-uid": ("PersistentVolume annotation", "the namespace whose claims may get its retained directory"),
     "host-path.mk.io/": ("Node annotation", "followed by a digest: a machine's id, and a `hostPath` that a pod has written to, "
                          "or with `-read` has only read"),

@@ -35,10 +35,9 @@ struct Entry {
   bool is_given_up = false;  // as in a volumes::Item
   ErrorCause cause = ErrorCause::kNone;  // as in a restic::Outcome
   std::string summary = {};
-  std::string warning = {};  // It is stored among the risks of the manifest.
-  // These are not stored: as in a restic::Outcome and a restic::JobItem.
-  std::vector<std::string> mounts = {};
-  std::int64_t saved_bytes = 0;
+  std::string warning = {};              // It is stored among the risks of the manifest.
+  std::vector<std::string> mounts = {};  // as in a volumes::Item
+  std::int64_t saved_bytes = 0;          // as in a restic::JobItem; it is not stored
 
   void fail(const Error& why);
   // A volume may be bound again, and the data of its earlier claim is not the new one's.
@@ -78,6 +77,7 @@ struct Entry {
     field("givenUp", &Entry::is_given_up);
     field("cause", &Entry::cause, api::record::Form::kOptional);
     field("summary", &Entry::summary);
+    field("mounts", &Entry::mounts);
   }
 };
 

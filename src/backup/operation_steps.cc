@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include "listing.h"
+#include "mk/api/host_path_marks.h"
 #include "mk/api/mirror.h"
 #include "mk/api/node_ready.h"
 #include "mk/api/record.h"
@@ -10,6 +11,7 @@
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/files.h"
+#include "mk/base/strings.h"
 #include "mk/volumes/plan.h"
 #include "placement.h"
 
@@ -48,7 +50,7 @@ class StepWork {
     if (corev1::PersistentVolumeClaim(claim).spec().volume_name() != item_.volume)
       co_return Error(Reason::kAlreadyExists,
                       "the claim has got another volume meanwhile; --in-place replaces its data");
-    const api::Object held = with_hold(api::Object(item_.volume_object), hold);
+    const api::Object held = with_hold(awaiting_mounts(api::Object(item_.volume_object)), hold);
     api::Draft<corev1::PersistentVolume> volume(held);
     set_claim_reference(volume.spec().claim_ref(), claim);
     MK_CO_TRY(co_await run_.create(kVolumes, "", volume.finish()));
@@ -58,7 +60,14 @@ class StepWork {
   rt::Task<Result<void>> hold(const Hold& hold) {
     if (operation_.spec.type == OperationType::kConvert && volume_.annotation(api::mirror::kRecord).empty())
       volume_ = api::mirror::with_record(volume_, api::mirror::new_record(item_.node));
-    return write(with_hold(volume_, hold));
+    return write(with_hold(awaiting_mounts(volume_), hold));
+  }
+
+  api::Object awaiting_mounts(const api::Object& volume) const {
+    if (item_.mounts.empty()) return volume;
+    api::Draft<corev1::PersistentVolume> out(volume);
+    out.metadata().annotations()[api::places::kAwaitedMounts].set(join(item_.mounts, "\n"));
+    return out.finish();
   }
 
   // No pod starts on an empty substitute for a new volume whose data has not arrived.

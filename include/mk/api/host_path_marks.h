@@ -2,12 +2,16 @@
 
 #include <string_view>
 
-// Variants of the records of hostPaths, which mk/api/places.h describes.
+// What a restore records about the places that it could not bring back. mk/api/places.h describes places.
 namespace mk::api::places {
 
 // Ends the key of a path that pods have only read. Such a record counts only after the restore of a site.
 inline constexpr std::string_view kReadSuffix = "-read";
 // In place of MACHINE: the site was restored, and no pod has found the files since.
 inline constexpr std::string_view kRestoredMachine = "restored:";
+
+// Annotation of a restored volume: the paths inside it, one on each line, at which file systems were mounted
+// that its backup lacks. Its pods wait while one of them is neither a mount point nor has files.
+inline constexpr std::string_view kAwaitedMounts = "mk.io/awaited-mounts";
 
 }  // namespace mk::api::places

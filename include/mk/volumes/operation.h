@@ -77,6 +77,7 @@ struct Item {
   std::string former_claim = {};                    // NAMESPACE/CLAIM whose data it gets
   std::int64_t lost_count = 0;                      // the files that a partial restore has left out
   std::vector<std::string> lost_files = {};         // the first of them
+  std::vector<std::string> mounts = {};  // the file systems inside the volume that its backup lacks
   // The administrator has given up the volume's present copy, so the operation neither waits for the node of
   // that copy nor falls back on it.
   bool is_given_up = false;
@@ -111,6 +112,7 @@ struct Item {
     field("formerClaim", &Item::former_claim);
     field("lostCount", &Item::lost_count);
     field("lostFiles", &Item::lost_files);
+    field("mounts", &Item::mounts);
     field("givenUp", &Item::is_given_up);
     field("foreignFiles", &Item::may_find_foreign);
   }

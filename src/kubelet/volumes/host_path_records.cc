@@ -11,9 +11,13 @@
 #include "mk/api/host_path_marks.h"
 #include "mk/base/files.h"
 #include "mk/base/ids.h"
+#include "mk/base/real_path.h"
+#include "mk/base/strings.h"
 #include "mk/base/sys.h"
+#include "mk/host/mounter.h"
 #include "mk/pki/certificate.h"
 #include "mk/volumes/disks.h"
+#include "mk/volumes/placement.h"
 
 namespace mk::kubelet {
 namespace {
@@ -84,6 +88,20 @@ bool has_files_at(const std::string& path) {
   if (sys::stat(path, &info) != 0) return false;
   if (!S_ISDIR(info.st_mode)) return info.st_size > 0;
   return std::ranges::any_of(names_in(path), [](const std::string& name) { return name != "lost+found"; });
+}
+
+Result<void> check_awaited_mounts(const api::Object& volume) {
+  using api::places::kAwaitedMounts;
+  for (const std::string_view name : split(volume.annotation(kAwaitedMounts), '\n')) {
+    const std::string path = fmt::format("{}/{}", volumes::directory_of(volume), name);
+    if (name.empty() || has_nul(path) || has_files_at(path) || is_mounted_at(real_path(path))) continue;
+    return Error(
+        Reason::kNotFound,
+        fmt::format("a file system was mounted at {} before the restore, and is in no backup; mount it "
+                    "or copy the files there. To start empty, run `mk kubectl annotate pv {} {}-`",
+                    path, volume.name(), kAwaitedMounts));
+  }
+  return ok();
 }
 
 rt::Task<Result<void>> admit_host_path(Context& context, api::places::Place place) {

@@ -14,6 +14,9 @@ namespace mk::kubelet {
 // there. Otherwise it records a place that is written.
 rt::Task<Result<void>> admit_host_path(Context& context, api::places::Place place);
 
+// Fails if a restored volume lacks a file system that was mounted inside it. Blocking.
+Result<void> check_awaited_mounts(const api::Object& volume);
+
 // The path is a directory with an entry, or a file that is not empty. Blocking.
 bool has_files_at(const std::string& path);
 

@@ -3,6 +3,7 @@
 #include <sys/stat.h>
 
 #include "context/events.h"
+#include "mk/api/host_path_marks.h"
 #include "mk/api/mirror.h"
 #include "mk/api/places.h"
 #include "mk/api/volume_matching.h"
@@ -148,6 +149,8 @@ rt::Task<Result<void>> set_up_node_storage(PodSite& site, Volume& volume, Volume
   } else if (!api::mirror::record_of(source.persistent) && !api::places::is_system_path(path)) {
     MK_CO_TRY(co_await site.context.pool.run(std::move(note_use)));
   }
+  if (source.persistent.find_annotation(api::places::kAwaitedMounts))
+    MK_CO_TRY(co_await site.context.pool.run(std::bind_front(check_awaited_mounts, source.persistent)));
   // Other hostPath volumes belong to the host. A directory of local-path was created for its claim.
   volume.relabel = persistent.spec().local() || (!source.persistent.label(kLocalPathNode).empty() &&
                                                  !api::places::is_adopted(source.persistent));

@@ -295,6 +295,24 @@ class Mounts(BackupCase):
         self.assertNotIn("db", self.back_up(cluster))
         self.assertEqual((state(cluster), data_of(cluster, "db")["state"]), ("Good", "OptedOut"))
 
+    def test_pods_wait_for_one_that_a_restore_could_not_bring_back(self):
+        cluster = self.site(self.directory())
+        self.run_app(cluster, "db")
+        inner, disk = self.path(cluster, "db") / "disk", directory(cluster, "disk")
+        inner.mkdir()
+        cluster.host.run("mount", "--bind", str(disk), str(inner))
+        self.back_up(cluster)
+        cluster.host.run("umount", str(inner))
+        shell(cluster, "mk backup restore --claim db --in-place")
+        wait_event(cluster, f"was mounted at {inner} before the restore")
+        cluster.host.run("mount", "--bind", str(disk), str(inner))
+        self.ready_pod(cluster, "db")
+
+        shell(cluster, "mk backup restore --claim db --as copy")
+        cluster.api.create(DEPLOYMENTS, album({"persistentVolumeClaim": {"claimName": "copy"}}))
+        shell(cluster, wait_event(cluster, "_default_copy/disk before the restore").split("`")[1])
+        self.ready_pod(cluster, "album")
+
     def test_a_volume_that_does_not_fit_fails_alone_and_before_its_upload(self):
         destination = self.directory()
         cluster = self.site(destination)
