@@ -184,10 +184,10 @@ rt::Task<Result<void>> CniNetwork::set_peers(std::vector<PeerNode> peers) {
   co_return co_await plugins_.run(std::move(work));
 }
 
-rt::Task<Result<void>> CniNetwork::mend(MendDepth depth) {
-  auto work = [shared = shared_, depth, ipv6 = of_family(config_.cluster, IpFamily::kV6) != nullptr] {
-    if (depth == MendDepth::kWhole) filter_bridges(ipv6);
-    return shared->rules.mend(depth);
+rt::Task<Result<void>> CniNetwork::mend(RepairScope scope) {
+  auto work = [shared = shared_, scope, ipv6 = of_family(config_.cluster, IpFamily::kV6) != nullptr] {
+    if (scope == RepairScope::kAll) filter_bridges(ipv6);
+    return shared->rules.mend(scope);
   };
   co_return co_await plugins_.run(std::move(work));
 }

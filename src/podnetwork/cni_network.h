@@ -32,7 +32,7 @@ class CniNetwork final : public PodNetwork, public PodAttachments {
   std::string missing() const override;
   std::string vtep_mac() const override { return ""; }
   rt::Task<Result<void>> set_peers(std::vector<PeerNode> peers) override;
-  rt::Task<Result<void>> mend(MendDepth depth) override;
+  rt::Task<Result<void>> mend(RepairScope scope) override;
   std::uint64_t disturbances() const override;
   rt::Task<NetworkVerdict> check(NetworkCheckTargets targets) override;
   rt::Task<Result<void>> tear_down() override;

@@ -159,6 +159,13 @@ Result<void> probe_family(IpFamily family, const std::vector<ProbedPort>& ports,
 
 }  // namespace
 
+bool can_return_to_cards() {
+  const auto space = NetworkNamespace::create();
+  auto netlink = space.ok() ? Netlink::open_in(space->path()) : space.error();
+  const int loopback = 1;
+  return netlink.ok() && netlink->set_card_returns(loopback, IpFamily::kV4, {{"lo", loopback}}).ok();
+}
+
 std::vector<PortAdmission> probe_firewall(const std::vector<ProbedPort>& ports) {
   std::vector<PortAdmission> out(ports.size());
   for (const IpFamily family : {IpFamily::kV4, IpFamily::kV6})

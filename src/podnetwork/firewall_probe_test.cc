@@ -113,6 +113,7 @@ TEST_CASE("a published port must pass every chain that meets its packets", "[roo
   const Namespace one, two;
   connect(one, two);
   one.enter();
+  REQUIRE(can_return_to_cards());
   shell(prefix + each.rules);
   const ProbedPort port{"wan0", IpRange::parse("192.168.77.1/24").value(), "tcp", 80, true};
   const PortAdmission found = probe_firewall({port}).front();

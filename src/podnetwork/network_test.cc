@@ -229,12 +229,12 @@ TEST_CASE("a pod of an earlier release stays on the bridge, which goes with it",
   const std::string link = shell("ip -o link | grep -o 'vethmk[0-9a-f]\\+' | tr -d '\\n'");
   shell("ip link add mk0 up type bridge; ip address add 10.42.1.1/24 dev mk0; ip route flush dev " + link +
         "; ip address flush dev " + link + "; ip link set " + link + " address 02:00:00:00:00:07 master mk0");
-  REQUIRE(run(node.loop, node.network.mend(MendDepth::kWhole)).ok());
+  REQUIRE(run(node.loop, node.network.mend(RepairScope::kAll)).ok());
   CHECK_THAT(shell("ip -o link show " + link), Catch::Contains("master mk0"));
   CHECK(node.fetch(address) == "stdout F old\n");
 
   shell("ip link set " + link + " nomaster");
-  for (int i = 0; i < 2; ++i) REQUIRE(run(node.loop, node.network.mend(MendDepth::kWhole)).ok());
+  for (int i = 0; i < 2; ++i) REQUIRE(run(node.loop, node.network.mend(RepairScope::kAll)).ok());
   CHECK_THAT(shell("ip link; iptables-save"), !Catch::Contains(" mk0"));
   CHECK_THAT(shell("ip route get " + address), Catch::Contains("dev " + link));
   one.leave();
@@ -252,7 +252,7 @@ TEST_CASE("a node opens the tunnel's port only while it has peers, and pods cann
     std::vector<PeerNode> peers;
     if (has_peer) peers.push_back(peer("two", "192.168.77.2", "10.42.2.0/24", "0a:00:00:00:00:01"));
     REQUIRE(run(node.loop, node.network.set_peers(peers)).ok());
-    REQUIRE(run(node.loop, node.network.mend(MendDepth::kWhole)).ok());
+    REQUIRE(run(node.loop, node.network.mend(RepairScope::kAll)).ok());
     CHECK(shell("ss -Huln sport = 8472").empty() != has_peer);
   }
   one.leave();
@@ -267,7 +267,7 @@ TEST_CASE("the node stops limiting forwarding when another program turns it on",
   NetNode node(one, "10.42.1.0/24", "192.168.77.1");
   for (const char* value : {"1", "0"}) {
     shell(std::string("sysctl -qw net.ipv4.ip_forward=") + value);
-    REQUIRE(run(node.loop, node.network.mend(MendDepth::kWhole)).ok());
+    REQUIRE(run(node.loop, node.network.mend(RepairScope::kAll)).ok());
     const bool is_own = value == std::string("0");
     CHECK(shell("sysctl -n net.ipv4.ip_forward") == (is_own ? "2\n" : "1\n"));
     CHECK((shell("iptables -t mangle -S MK-ROUTER").find("DROP") != std::string::npos) == is_own);
@@ -320,7 +320,7 @@ TEST_CASE("what others remove of the pod network is made again", "[root]") {
     const auto done = rt::run_process_blocking(rt::Command({"sh", "-c", damage}));
     REQUIRE(done->err.empty());
     CHECK(state() != before);
-    REQUIRE(run(node.loop, node.network.mend(MendDepth::kWhole)).ok());
+    REQUIRE(run(node.loop, node.network.mend(RepairScope::kAll)).ok());
     const std::string after = state();
     for (const char* part :
          {"MK-HOSTPORTS -p tcp -m tcp --dport 8080", "-j MK-INPUT", "-A MK-FORWARD -i vethmk+ -j ACCEPT",

@@ -57,9 +57,9 @@ void NodeNetwork::set_installers(PluginInstallers installers) {
   if (!with_plugins_) chain_.set_installers(std::move(installers));
 }
 
-rt::Task<Result<void>> NodeNetwork::mend(MendDepth depth) {
-  if (depth == MendDepth::kWhole) chain_.mend();
-  return chosen_.mend(depth);
+rt::Task<Result<void>> NodeNetwork::mend(RepairScope scope) {
+  if (scope == RepairScope::kAll) chain_.mend();
+  return chosen_.mend(scope);
 }
 
 rt::Task<> NodeNetwork::keep_only(std::vector<std::string> sandbox_ids) {

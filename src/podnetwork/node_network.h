@@ -30,7 +30,7 @@ class NodeNetwork final : public AttachingNetwork {
   }
   void set_installers(PluginInstallers installers) override;
   AddedPlugins added_plugins() const override { return chain_.added(); }
-  rt::Task<Result<void>> mend(MendDepth depth) override;
+  rt::Task<Result<void>> mend(RepairScope scope) override;
   std::uint64_t disturbances() const override { return chosen_.disturbances(); }
   rt::Task<NetworkVerdict> check(NetworkCheckTargets targets) override {
     return chosen_.check(std::move(targets));

@@ -20,8 +20,9 @@ using firewall::Edge;
 using firewall::Owner;
 
 constexpr Log kRulesLog("kubelet");
-constexpr int kLookEvery = 6;     // whole repairs: a look at the rules themselves, whatever their stamp says
-constexpr int kGlanceShare = 50;  // glances take at most one part in so many of the time
+constexpr int kRereadEvery = 6;  // Every sixth full repair reads the rules, whatever their stamp says.
+constexpr int kQuickRepairShare =
+    50;  // Repairs of changed rules take at most one part in so many of the time.
 
 // Another program's proxy may hold each cluster IP on a dummy device.
 bool receives_packets(const netlink::Device& device) {
@@ -32,14 +33,13 @@ bool receives_packets(const netlink::Device& device) {
 firewall::EdgeHost observe_host(const Edge& edge, Netlink& netlink) {
   firewall::EdgeHost out;
   for (const netlink::Device& device : netlink::network_devices())
-    for (const netlink::DeviceAddress& each : device.addresses)
+    for (const netlink::DeviceAddress& each : device.addresses) {
       if (receives_packets(device) &&
           (edge.cluster.overlaps(each.range) || edge.services.overlaps(each.range)))
         out.overlapping.push_back({device.name, each.range.address});
-  for (const netlink::Device& device : netlink::network_devices())
-    for (const netlink::DeviceAddress& each : device.addresses)
       if (!firewall::is_own_interface(device.name) && each.range.address.names_one_machine())
         out.cards[device.name] = device.index;
+    }
   const bool sees_frames =
       netlink::read_sysctl(edge.family() == IpFamily::kV4 ? "net/bridge/bridge-nf-call-iptables"
                                                           : "net/bridge/bridge-nf-call-ip6tables") == "1";
@@ -77,20 +77,20 @@ Result<void> NodeRules::put_host_ports(std::vector<HostPort> ports, std::uint64_
   return ok();
 }
 
-Result<void> NodeRules::mend(MendDepth depth) {
+Result<void> NodeRules::mend(RepairScope scope) {
   const std::lock_guard lock(mutex_);
   if (edges_.empty()) return ok();
   const auto start = std::chrono::steady_clock::now();
-  if (depth == MendDepth::kGlance) {
-    if (start < next_glance_ || stamp_ == netlink::firewall_stamp()) return ok();
+  if (scope == RepairScope::kChangedRules) {
+    if (start < next_quick_repair_ || stamp_ == netlink::firewall_stamp()) return ok();
     auto done = write_all();
-    next_glance_ = start + (std::chrono::steady_clock::now() - start) * kGlanceShare;
+    next_quick_repair_ = start + (std::chrono::steady_clock::now() - start) * kQuickRepairShare;
     return done;
   }
   MK_ASSIGN(Netlink netlink, Netlink::open());
   const bool is_same = std::ranges::all_of(
       edges_, [&](const Edge& edge) { return observe_host(edge, netlink) == hosts_[edge.family()]; });
-  if (++looks_ % kLookEvery != 0 && is_same && stamp_ == netlink::firewall_stamp()) {
+  if (++full_repairs_ % kRereadEvery != 0 && is_same && stamp_ == netlink::firewall_stamp()) {
     for (const Edge& edge : edges_) start_forwarding(edge.family());
     return ok();
   }
@@ -122,12 +122,12 @@ Result<void> NodeRules::write_family(const Edge& edge) {
   host.has_firewall = others.denies_connections();
   host.has_random_fully = has_random_fully_;
   if (others.has_input_chain()) {
-    const auto opened = open_gate(edge, others, saved);
-    const auto returned = opened.ok() ? return_to_cards(family, others, host) : opened;
+    const auto opened = open_gate(netlink, edge, others, saved);
+    const auto returned = opened.ok() ? return_to_cards(netlink, family, others, host) : opened;
     // If only one kind of chain can be asked, it is the input chains wherever they deny by default.
     host.uses_gate = returned.ok() || (opened.ok() && host.has_firewall);
     if (!returned.ok() && host.has_firewall && !std::exchange(has_told_of_gate_, true))
-      kRulesLog.warn("some rules of the firewall do not apply to published ports, because of this kernel",
+      kRulesLog.warn("some rules of the firewall do not apply to published ports; `mk check` tells why",
                      "error", returned.error().message());
   }
   MK_TRY(write_edge(edge, host, saved));
@@ -154,9 +154,8 @@ Result<void> NodeRules::write_edge(const Edge& edge, firewall::EdgeHost host, st
   return ok();
 }
 
-Result<void> NodeRules::open_gate(const Edge& edge, const firewall::HostFirewall& host,
+Result<void> NodeRules::open_gate(Netlink& netlink, const Edge& edge, const firewall::HostFirewall& host,
                                   std::string_view saved) {
-  MK_ASSIGN(Netlink netlink, Netlink::open());
   std::vector<IpRange> pods;
   for (const Edge& each : edges_)
     if (each.pods) pods.push_back(*each.pods);
@@ -170,9 +169,8 @@ Result<void> NodeRules::open_gate(const Edge& edge, const firewall::HostFirewall
   return write(edge.family(), Owner::kGate, firewall::gate_rules(edge.family()), saved);
 }
 
-Result<void> NodeRules::return_to_cards(IpFamily family, const firewall::HostFirewall& others,
-                                        firewall::EdgeHost& host) {
-  MK_ASSIGN(Netlink netlink, Netlink::open());
+Result<void> NodeRules::return_to_cards(Netlink& netlink, IpFamily family,
+                                        const firewall::HostFirewall& others, firewall::EdgeHost& host) {
   Returns wanted{netlink.link(firewall::kGateLink).value_or(LinkInfo()).index, host.cards};
   std::erase_if(wanted.second, [&others](const auto& card) { return !others.depends_on(card.first); });
   if (std::exchange(returns_[family], {}) != wanted)

@@ -12,6 +12,7 @@
 #include "mk/firewall/host_firewall.h"
 #include "mk/firewall/order.h"
 #include "mk/podnetwork/attachments.h"
+#include "mk/podnetwork/netlink.h"
 #include "mk/podnetwork/pod_network.h"
 
 namespace mk::podnetwork {
@@ -25,7 +26,7 @@ class NodeRules {
   // Callers overlap, and the highest turn counts. The ports wait for configure().
   Result<void> put_host_ports(std::vector<HostPort> ports, std::uint64_t turn);
   // Follows the changes of other programs.
-  Result<void> mend(MendDepth depth);
+  Result<void> mend(RepairScope scope);
   // Counts the repairs, and the changes of the host's firewall.
   std::uint64_t disturbances() const { return disturbances_; }
 
@@ -43,9 +44,9 @@ class NodeRules {
   Result<void> write_all();
   Result<void> write_family(const firewall::Edge& edge);
   Result<void> write_edge(const firewall::Edge& edge, firewall::EdgeHost host, std::string_view saved);
-  Result<void> open_gate(const firewall::Edge& edge, const firewall::HostFirewall& host,
+  Result<void> open_gate(Netlink& netlink, const firewall::Edge& edge, const firewall::HostFirewall& host,
                          std::string_view saved);
-  Result<void> return_to_cards(IpFamily family, const firewall::HostFirewall& others,
+  Result<void> return_to_cards(Netlink& netlink, IpFamily family, const firewall::HostFirewall& others,
                                firewall::EdgeHost& host);
   Result<void> write(IpFamily family, firewall::Owner owner, std::string text, std::string_view saved);
 
@@ -53,13 +54,13 @@ class NodeRules {
   std::vector<firewall::Edge> edges_;
   std::vector<IpAddress> node_;
   std::vector<HostPort> ports_;
-  std::uint64_t ports_turn_ = 0, looks_ = 0;
+  std::uint64_t ports_turn_ = 0, full_repairs_ = 0;
   std::map<IpFamily, std::map<firewall::Owner, Chains>> written_;
   std::map<IpFamily, std::uint64_t> fingerprints_;  // of the host's firewall
   std::map<IpFamily, firewall::EdgeHost> hosts_;    // what the machine's devices and sysctls showed
   std::map<IpFamily, Returns> returns_;
   std::string stamp_;  // from before the rules were read; "": they must be
-  std::chrono::steady_clock::time_point next_glance_;
+  std::chrono::steady_clock::time_point next_quick_repair_;
   bool has_rpfilter_ = true, has_random_fully_ = true, has_told_of_gate_ = false;
   std::atomic<std::uint64_t> disturbances_ = 0;
 };

@@ -37,7 +37,7 @@ struct Site {
 
   void mend() {
     space.enter();
-    REQUIRE(run(loop, network->mend(MendDepth::kWhole)).ok());
+    REQUIRE(run(loop, network->mend(RepairScope::kAll)).ok());
   }
 
   std::string check(const Site& other) {

@@ -375,12 +375,12 @@ Result<bool> RoutedNetwork::Shared::mend_wireguard(Netlink& netlink, std::uint64
   return changed || !there;
 }
 
-rt::Task<Result<void>> RoutedNetwork::mend(MendDepth depth) {
+rt::Task<Result<void>> RoutedNetwork::mend(RepairScope scope) {
   if (!ready_) co_return ok();
-  if (depth == MendDepth::kWhole) ++looks_;
-  auto work = [shared = shared_, depth, looks = looks_]() -> Result<bool> {
-    MK_TRY(shared->rules.mend(depth));
-    if (depth == MendDepth::kGlance) return false;
+  if (scope == RepairScope::kAll) ++looks_;
+  auto work = [shared = shared_, scope, looks = looks_]() -> Result<bool> {
+    MK_TRY(shared->rules.mend(scope));
+    if (scope == RepairScope::kChangedRules) return false;
     const std::lock_guard lock(shared->mutex);
     MK_ASSIGN(Netlink netlink, Netlink::open());
     MK_ASSIGN(const bool links, shared->mend_links(netlink));

@@ -29,7 +29,7 @@ class RoutedNetwork final : public PodNetwork, public PodAttachments {
   std::string vtep_mac() const override { return vtep_mac_; }
   std::string public_key() const override { return public_key_; }
   rt::Task<Result<void>> set_peers(std::vector<PeerNode> peers) override;
-  rt::Task<Result<void>> mend(MendDepth depth) override;
+  rt::Task<Result<void>> mend(RepairScope scope) override;
   std::uint64_t disturbances() const override { return disturbances_ + shared_->rules.disturbances(); }
   rt::Task<NetworkVerdict> check(NetworkCheckTargets targets) override;
   rt::Task<Result<void>> tear_down() override;

@@ -214,7 +214,7 @@ TEST_CASE("encryption outlives what happens to a node", "[root]") {
     (void)wire.heard();
     CHECK_FALSE(reaches());
     CHECK(wire.heard().find(IpAddress::parse(far)->bytes()) == std::string::npos);
-    REQUIRE(run(two.nodes[0]->loop, two.nodes[0]->network.mend(MendDepth::kWhole)).ok());
+    REQUIRE(run(two.nodes[0]->loop, two.nodes[0]->network.mend(RepairScope::kAll)).ok());
     CHECK(reaches());
   }
   const std::string before = two.nodes[0]->network.public_key();
@@ -251,6 +251,6 @@ TEST_CASE("a node is found at its external address", "[root]") {
   REQUIRE(run(two.nodes[1]->loop, two.nodes[1]->network.set_peers({van})).ok());
   two.spaces[0].enter();
   REQUIRE(run(two.nodes[0]->loop, two.nodes[0]->network.set_peers({server})).ok());
-  REQUIRE(run(two.nodes[0]->loop, two.nodes[0]->network.mend(MendDepth::kWhole)).ok());
+  REQUIRE(run(two.nodes[0]->loop, two.nodes[0]->network.mend(RepairScope::kAll)).ok());
   CHECK(two.nodes[0]->fetch(far).ends_with("stdout F far\n"));  // WireGuard tries again after five seconds
 }

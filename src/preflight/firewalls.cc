@@ -85,6 +85,12 @@ CheckResults check_host_firewall(IpFamily family) {
                    "this kernel lacks the iptables target TEE or the table security, so the firewall's "
                    "forwarding rules decide about published ports",
                    ""});
+  if (host.denies_connections() && !host.forwarding_cards.empty() && !podnetwork::can_return_to_cards())
+    out.push_back(
+        {CheckResult::Mark::kNote, subject,
+         "this kernel lacks the tc action mirred or the classifier u32, so forwarding rules that name a "
+         "card do not apply to published ports",
+         ""});
   if (!firewall::has_rpfilter(family))
     out.push_back({CheckResult::Mark::kNote, subject,
                    family == IpFamily::kV4

@@ -31,4 +31,7 @@ struct PortAdmission {
 // One result for each port. Blocking; it starts no program beyond iptables-save on a host without a firewall.
 std::vector<PortAdmission> probe_firewall(const std::vector<ProbedPort>& ports);
 
+// Whether the kernel has the tc filter that lets forwarding rules see a packet's card. Blocking.
+bool can_return_to_cards();
+
 }  // namespace mk::podnetwork

@@ -66,9 +66,9 @@ struct PodNetworkConfig {
   std::vector<PeerNode> peers;            // stay admitted through a restart, until set_peers() follows
 };
 
-enum class MendDepth {
-  kGlance,  // Only the rules, and only if they have changed and reading them is cheap.
-  kWhole,
+enum class RepairScope {
+  kChangedRules,  // The repair is skipped unless the rules have changed, and reading them is cheap.
+  kAll,
 };
 
 // The pods of this node that install CNI plugins (added_plugins.h).
@@ -115,7 +115,7 @@ class PodNetwork {
   virtual void set_installers(PluginInstallers /*installers*/) {}
   virtual AddedPlugins added_plugins() const { return {}; }
   // Makes again what others removed of devices, routes and rules since; cheap when nothing is missing.
-  virtual rt::Task<Result<void>> mend(MendDepth /*depth*/) { co_return ok(); }
+  virtual rt::Task<Result<void>> mend(RepairScope /*scope*/) { co_return ok(); }
   // Counts the calls of mend() that repaired the network or found a change in the host's firewall.
   virtual std::uint64_t disturbances() const { return 0; }
   // Sends probes from the position of a pod.

@@ -25,8 +25,8 @@ namespace mk::kubelet {
 namespace {
 
 constexpr Log kLog("kubelet");
-constexpr auto kLook = std::chrono::seconds(10);   // at what other programs may have changed
-constexpr auto kGlance = std::chrono::seconds(1);  // at the rules that keep other machines out
+constexpr auto kLook = std::chrono::seconds(10);       // at what other programs may have changed
+constexpr auto kRulesCheck = std::chrono::seconds(1);  // at the rules that keep other machines out
 // An unchanged status is rarely written, because every node receives it.
 constexpr int kHeartbeatsPerStatus = 360;
 constexpr auto kUndecidedMax = std::chrono::seconds(10);
@@ -364,7 +364,8 @@ rt::Task<> NodeAgent::run_network() {
   RetriedWork work("kubelet", "PodNetworkFailed", "cannot set up the pod network");
 
   co_await nodes_.wait_synced();
-  rt::MonoTime next_look = context_.clock.mono() + kLook, next_glance = context_.clock.mono() + kGlance;
+  rt::MonoTime next_look = context_.clock.mono() + kLook,
+               next_rules_check = context_.clock.mono() + kRulesCheck;
   while (true) {
     if (std::exchange(network_dirty_, false)) {
       auto result = co_await set_up_network();
@@ -376,19 +377,19 @@ rt::Task<> NodeAgent::run_network() {
         co_await context_.clock.sleep_for(std::chrono::seconds(2));
       }
     }
-    if (!network_dirty_) co_await context_.clock.wait_until(changed_, next_glance);
-    if (context_.clock.mono() < next_glance) continue;
+    if (!network_dirty_) co_await context_.clock.wait_until(changed_, next_rules_check);
+    if (context_.clock.mono() < next_rules_check) continue;
     const bool is_due = context_.clock.mono() >= next_look;
-    co_await mend_network(is_due ? MendDepth::kWhole : MendDepth::kGlance);
-    next_glance = context_.clock.mono() + kGlance;
+    co_await mend_network(is_due ? RepairScope::kAll : RepairScope::kChangedRules);
+    next_rules_check = context_.clock.mono() + kRulesCheck;
     if (is_due) next_look = context_.clock.mono() + kLook;
   }
 }
 
-rt::Task<> NodeAgent::mend_network(MendDepth depth) {
+rt::Task<> NodeAgent::mend_network(RepairScope scope) {
   PodNetwork& network = *context_.runtime.network;
-  const auto mended = co_await network.mend(depth);
-  if (depth == MendDepth::kGlance) co_return;  // the next whole repair repeats what has failed
+  const auto mended = co_await network.mend(scope);
+  if (scope == RepairScope::kChangedRules) co_return;  // the next whole repair repeats what has failed
   network_repair_.record(mended);
   // Other components have had the time to restore their rules too.
   if (std::exchange(disturbances_, network.disturbances()) != network.disturbances())

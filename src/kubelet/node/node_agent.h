@@ -52,7 +52,7 @@ class NodeAgent {
   rt::Task<> run_network();
   rt::Task<Result<void>> set_up_network();
   rt::Task<Result<void>> publish_network();
-  rt::Task<> mend_network(MendDepth depth);
+  rt::Task<> mend_network(RepairScope scope);
 
   Context& context_;
   std::function<void()> news_for_pods_;
