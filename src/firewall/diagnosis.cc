@@ -5,6 +5,7 @@
 #include "mk/firewall/host_firewall.h"
 #include "mk/firewall/interfaces.h"
 #include "mk/firewall/iptables.h"
+#include "mk/firewall/order.h"
 
 namespace mk::firewall {
 namespace {
@@ -23,8 +24,10 @@ std::string nftables_command(const ForeignChain& chain, const Traffic& traffic) 
           "{0} ct status confirmed accept'",
           insert, kLinkPrefix, kVxlan, kWireGuardDevice);
     case Kind::kFromPodsToNode:
-      return fmt::format("nft '{0} iifname \"{1}*\" accept; {0} ct status dnat ct status confirmed accept'",
-                         insert, kLinkPrefix);
+      return fmt::format(
+          "nft '{0} iifname \"{1}*\" accept; {0} ct status dnat ct status confirmed accept; "
+          "{0} ct status dnat meta mark & {2:#x} == {3:#x} accept'",
+          insert, kLinkPrefix, kCopyMarkMask, kReturnedMark);
     case Kind::kTunnel:
       return fmt::format("nft '{} {} saddr {} udp dport {} accept'", insert, ip, traffic.source,
                          traffic.port);
@@ -36,9 +39,12 @@ std::string nftables_command(const ForeignChain& chain, const Traffic& traffic) 
     case Kind::kToPort:
       return fmt::format("nft '{} {} dport {} accept'", insert, traffic.protocol, traffic.port);
     case Kind::kForwardedToPort:
-      return fmt::format(
-          "nft 'add rule {} {} {} ct status dnat meta l4proto {} ct original proto-dst {} accept'",
-          chain.table.family, chain.table.name, chain.name, traffic.protocol, traffic.port);
+      // The rule follows those that deny something, and precedes the default.
+      return fmt::format("nft '{} ct status dnat meta l4proto {} ct original proto-dst {} accept'",
+                         chain.final_denial == 0 ? fmt::format("add rule {} {} {}", chain.table.family,
+                                                               chain.table.name, chain.name)
+                                                 : fmt::format("{} position {}", insert, chain.final_denial),
+                         traffic.protocol, traffic.port);
   }
   return "";
 }

@@ -47,7 +47,7 @@ class EdgeRules {
     tunnel_port();
     forwarding();
     out_.table("nat");
-    origin_marks();
+    hold();
     own_source();
     masquerading();
     out_.table("filter");
@@ -69,10 +69,15 @@ class EdgeRules {
     out_.add("! -i lo -d {} -j DROP", loopback);
     for (const std::string& link : pod_links_)
       out_.add("-i {} {}-j RETURN", link, host_.has_rpfilter ? "-m rpfilter " : "");
+    // The copy has missed the filter that returns it to its card, so the forwarding rules would misjudge it.
+    if (host_.uses_gate) out_.add("-i {} {} -j DROP", kNodeLink, is_returned());
     for (const char* device : {"lo", kNodeLink}) out_.add("-i {} -j RETURN", device);
     for (const std::string& link : pod_links_) out_.add("-i {} -j DROP", link);
     for (const char* tunnel : tunnels_) out_.add("-i {} -j RETURN", tunnel);
     out_.add("-s {} -j DROP", loopback);
+    // MK-HOLD knows the node's own packets by their source, which the kernel checks only for IPv4.
+    if (host_.uses_gate && edge_.family() == IpFamily::kV6)
+      out_.add("-m conntrack --ctstate NEW -m addrtype --src-type LOCAL --dst-type LOCAL -j DROP");
     for (const auto& [device, address] : host_.overlapping)
       out_.add("-i {} -d {} -j RETURN", device, address.str());
     for (const IpRange& source : edge_.routing_nodes) out_.add("{} -j RETURN", routing_node(source));
@@ -102,7 +107,8 @@ class EdgeRules {
 
   void forwarding() {
     out_.chain("MK-ROUTER");
-    if (host_.uses_gate) out_.add("-i {} -j MARK --set-xmark 0/{:#x}", kNodeLink, kHeldMark);
+    if (host_.uses_gate)
+      out_.add("-m mark --mark {0:#x}/{1:#x} -j MARK --set-xmark 0/{1:#x}", kLinkMark, kCopyMarkMask);
     if (!host_.forwards_only_for_mk) return;
     for (const char* side : {"-s", "-d"}) out_.add("{} {} -j RETURN", side, cluster_);
     out_.add("-m conntrack --ctstate DNAT -j RETURN");
@@ -111,20 +117,19 @@ class EdgeRules {
     out_.add("-j DROP");
   }
 
-  void origin_marks() {
-    out_.chain("MK-ORIGIN");
-    if (!host_.uses_gate) return;
-    out_.add("-i {} -j MARK --set-xmark 0/{:#x}", kNodeLink, kOutsideMark);
+  // ACCEPT ends the table without a translation. The packet's own mark stays as the owner's rules have set
+  // it.
+  void hold() {
+    out_.chain("MK-HOLD");
+    if (!host_.uses_gate) return out_.add("-j RETURN");
     out_.add("-i {} -j RETURN", kNodeLink);
     for (const char* tunnel : tunnels_) out_.add("-i {} -j RETURN", tunnel);
-    if (!host_.returning_cards.empty()) out_.add("-j MARK --set-xmark 0/{:#x}", kReturnedMark);
-    for (const auto& [card, index] : host_.returning_cards)
-      out_.add("-i {} {} -j MARK --set-xmark {:#x}/{:#x}", card, is_held(), kReturnedMark,
-               kReturnedMark | kOutsideMark | kHeldMark);
-    if (!host_.returning_cards.empty()) out_.add("-m mark --mark {0:#x}/{0:#x} -j RETURN", kReturnedMark);
+    if (host_.returns_to_cards) out_.add("{} -j RETURN", is_returned());
+    out_.add("-m addrtype --src-type LOCAL -j RETURN");
     for (const auto& [device, address] : host_.overlapping)
-      out_.add("-i {} -d {} -j MARK --or-mark {:#x}", device, address.str(), kOutsideMark);
-    out_.add("! -s {} -m addrtype --dst-type LOCAL -j MARK --or-mark {:#x}", cluster_, kOutsideMark);
+      out_.add("-i {} -d {} -j CONNMARK --or-mark {:#x}", device, address.str(), kHeldMark);
+    out_.add("! -s {} -m addrtype --dst-type LOCAL -j CONNMARK --or-mark {:#x}", cluster_, kHeldMark);
+    out_.add("{} -j ACCEPT", is_held());
   }
 
   // Without a tunnel, the other nodes admit this one only by the address that they know. The kernel may
@@ -171,9 +176,7 @@ class EdgeRules {
     if (!host_.uses_gate) return;
     out_.add("-i {} -m conntrack --ctstate DNAT -j ACCEPT", kNodeLink);
     out_.add("-m conntrack --ctstate DNAT --ctstatus CONFIRMED -j ACCEPT");
-    for (const auto& [card, index] : host_.returning_cards)
-      out_.add("-i {0} -m mark --mark {1:#x}/{1:#x} -m conntrack --ctstate DNAT -j ACCEPT", card,
-               kReturnedMark);
+    if (host_.returns_to_cards) out_.add("{} -m conntrack --ctstate DNAT -j ACCEPT", is_returned());
   }
 
   // These rules follow the firewall's own, and precede its default.
@@ -220,27 +223,30 @@ std::string edge_rules(const Edge& edge, const EdgeHost& host) {
 
 // The table "security" comes after all usual firewalls. The gate's link resolves no addresses, so the gateway
 // need not exist.
-std::string gate_rules(IpFamily family) {
+std::string gate_rules(IpFamily family, const HostFirewall& host) {
   RuleWriter out;
   out.table("security");
   out.chain("MK-GATE");
-  out.add("{} -j TEE --gateway {} --oif {}", is_held(), family == IpFamily::kV4 ? "169.254.42.2" : "fe80::2",
-          kGateLink);
-  out.add("{} -j DROP", is_held());
+  out.add("-m connmark ! --mark {0:#x}/{0:#x} -j RETURN", kHeldMark);
+  out.add("-m conntrack --ctstatus CONFIRMED -j RETURN");
+  if (host.checks_ipv6_sources(family)) out.add("-j MARK --set-xmark {:#x}/{:#x}", kLinkMark, kCopyMarkMask);
+  for (const std::string& card : host.forwarding_cards)
+    out.add("-i {} -j MARK --set-xmark {:#x}/{:#x}", card, kReturnedMark, kCopyMarkMask);
+  if (!host.denies_by_connection_mark)
+    out.add("-j TEE --gateway {} --oif {}", family == IpFamily::kV4 ? "169.254.42.2" : "fe80::2", kGateLink);
+  out.add("-j DROP");
   out.table("filter");
   out.chain("MK-GATE");
   out.add("-o {} -j ACCEPT", kGateLink);
   return out.finish();
 }
 
-std::vector<std::string> hold_for_gate(const std::string& match) {
-  return {
-      fmt::format("{0}-m mark --mark {1:#x}/{1:#x} -j MARK --or-mark {2:#x}", match, kOutsideMark, kHeldMark),
-      fmt::format("{}{} -j ACCEPT", match, is_held())};
+std::string is_held() {
+  return fmt::format("-m connmark --mark {0:#x}/{0:#x}", kHeldMark);
 }
 
-std::string is_held() {
-  return fmt::format("-m mark --mark {0:#x}/{0:#x}", kOutsideMark | kHeldMark);
+std::string is_returned() {
+  return fmt::format("-m mark --mark {:#x}/{:#x}", kReturnedMark, kCopyMarkMask);
 }
 
 }  // namespace mk::firewall

@@ -8,6 +8,7 @@
 #include "mk/firewall/host_firewall.h"
 #include "mk/firewall/iptables.h"
 #include "mk/firewall/order.h"
+#include "mk/netlink/devices.h"
 #include "mk/rt/process.h"
 
 using namespace mk;
@@ -101,6 +102,30 @@ TEST_CASE("jumps have one order, whichever owner writes first", "[root]") {
   CHECK(forward_targets() == whole);
   REQUIRE(remove_rules(IpFamily::kV4, Owner::kPods).ok());
   CHECK(forward_targets() == "MK-EXTERNAL;MK-SERVICES;MK-FORWARD-PROXY;REJECT;");
+}
+
+TEST_CASE("behind a firewall, Services that are restored before the edge translate nothing from outside",
+          "[root]") {
+  const bool has_firewall = GENERATE(false, true);
+  const OwnNetwork network;
+  if (!network) return;
+  if (has_firewall) shell("iptables -P INPUT DROP");
+  const auto holds = [] { return shell("iptables -t nat -S MK-HOLD").ends_with("-j ACCEPT\n"); };
+  for (int flush = 0; flush < 2; ++flush) {
+    shell("iptables -t nat -F");
+    REQUIRE(put_rules(IpFamily::kV4, kServiceChains, Owner::kServices).ok());
+    CHECK(holds() == has_firewall);
+    REQUIRE(put_rules(IpFamily::kV4, kPodChains, Owner::kPods).ok());
+    REQUIRE(put_rules(IpFamily::kV4, kServiceChains, Owner::kServices).ok());
+    CHECK(!holds());
+  }
+}
+
+TEST_CASE("a device without a hardware address is listed", "[root]") {
+  const OwnNetwork network;
+  if (!network) return;
+  shell("ip tuntap add mode tun name vpn0; ip address add 192.0.2.1/24 dev vpn0");
+  CHECK(netlink::device_of(IpAddress::parse("192.0.2.1").value()) == "vpn0");
 }
 
 TEST_CASE("admitted connections are accepted after a firewall's rules, and before its default", "[root]") {

@@ -53,8 +53,9 @@ void add_nftables_table(const netlink::RulesetTable& table, const std::vector<ne
   for (const auto& chain : chains) {
     const auto in_chain = [&chain](const netlink::RulesetRule& rule) { return rule.chain == chain.name; };
     const auto last = std::find_if(rules.rbegin(), rules.rend(), in_chain);
-    const bool by_default =
-        chain.policy_drops || (last != rules.rend() && last->denies && !last->has_conditions);
+    const std::uint64_t final_denial =
+        last != rules.rend() && last->denies && !last->has_conditions ? last->handle : 0;
+    const bool by_default = chain.policy_drops || final_denial != 0;
     if (by_default) out.fingerprint = hash64(fmt::format("{} {}", table.name, chain.name), out.fingerprint);
     const auto may_deny = [&](const auto& rule) {
       return in_chain(rule) && (rule.denies || !rule.jump.empty());
@@ -64,7 +65,9 @@ void add_nftables_table(const netlink::RulesetTable& table, const std::vector<ne
       continue;
     out.chains.push_back({table.name == "firewalld" ? Tool::kFirewalld : Tool::kNftables, table, chain.name,
                           chain.hook.value_or(FilterHook::kForward), by_default, true, names_links,
-                          names_bridge});
+                          names_bridge, final_denial});
+    if (chain.hook == FilterHook::kInput)
+      out.denies_by_connection_mark |= denies_by_connection_mark(rules, chain.name);
     // firewalld accepts every translated packet before its zones.
     if (chain.hook == FilterHook::kForward && table.name != "firewalld")
       out.forwarding_cards.merge(cards_of_denying_rules(rules, chain.name));
@@ -122,6 +125,10 @@ bool HostFirewall::depends_on(std::string_view card) const {
   });
 }
 
+bool HostFirewall::checks_ipv6_sources(IpFamily family) const {
+  return family == IpFamily::kV6 && std::ranges::count(chains, Tool::kFirewalld, &ForeignChain::tool) > 0;
+}
+
 bool HostFirewall::has_input_chain() const {
   return std::ranges::count(chains, FilterHook::kInput, &ForeignChain::hook) > 0;
 }
@@ -156,6 +163,7 @@ HostFirewall read_host_firewall(IpFamily family, std::string_view saved) {
   });
   out.iptables_names_only_bridge = names_bridge && !names_links;
   out.forwarding_cards.merge(cards_of_denying_rules(saved));
+  out.denies_by_connection_mark |= denies_by_connection_mark(saved);
   // Without a default of the input chains, a forward chain of nftables that denies by default is the
   // firewall.
   for (const ForeignChain& chain : out.chains)

@@ -51,8 +51,13 @@ bool has_rpfilter(IpFamily family) {
   return takes_rule(family, "mangle", "-m rpfilter -j RETURN");
 }
 
+bool has_connmark(IpFamily family) {
+  return takes_rule(family, "nat", "-m connmark --mark 1 -j RETURN");
+}
+
 bool has_gate(IpFamily family) {
-  return takes_rule(family, "security",
+  return has_connmark(family) &&
+         takes_rule(family, "security",
                     family == IpFamily::kV4 ? "-j TEE --gateway 169.254.42.2" : "-j TEE --gateway fe80::2");
 }
 

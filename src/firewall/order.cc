@@ -8,6 +8,7 @@
 #include <set>
 
 #include "jump_text.h"
+#include "mk/firewall/host_firewall.h"
 #include "mk/firewall/iptables.h"
 
 namespace mk::firewall {
@@ -44,7 +45,7 @@ constexpr Jump kJumps[] = {
     {"mangle", "INPUT", "MK-TUNNEL", Owner::kPods, Place::kFront, kTunnelPort},
     {"mangle", "FORWARD", "MK-TUNNEL-FORWARD", Owner::kPods, Place::kFront, kTunnelPort},
     {"mangle", "FORWARD", "MK-ROUTER", Owner::kPods, Place::kFront},
-    {"nat", "PREROUTING", "MK-ORIGIN", Owner::kPods, Place::kFront},
+    {"nat", "", "MK-HOLD", Owner::kPods, Place::kFront},  // The rules of published ports jump to it.
     {"nat", "PREROUTING", "MK-SERVICES", Owner::kServices, Place::kFront},
     {"nat", "PREROUTING", "MK-HOSTPORTS", Owner::kHostPorts, Place::kBack},
     {"nat", "OUTPUT", "MK-SERVICES", Owner::kServices, Place::kFront},
@@ -124,6 +125,17 @@ std::string add_jump(const Jump& jump, std::vector<SavedRule>& chain, std::strin
   return out;
 }
 
+// After a flush, the translations may be restored before the edge.
+std::string missing_hold(IpFamily family, std::string_view saved, Owner owner) {
+  if ((owner != Owner::kServices && owner != Owner::kHostPorts) ||
+      saved.find("\n-A MK-HOLD ") != std::string::npos)
+    return "";
+  return fmt::format("*nat\n:MK-HOLD - [0:0]\n-A MK-HOLD {}\nCOMMIT\n",
+                     read_host_firewall(family, saved).has_input_chain()
+                         ? "-m addrtype ! --src-type LOCAL -j ACCEPT"
+                         : "-j RETURN");
+}
+
 }  // namespace
 
 std::string jump_text(std::string_view table, std::string_view from, std::string_view to) {
@@ -142,7 +154,7 @@ std::string missing_jumps(std::string_view saved, Owner owner) {
   });
   LinesByTable out;
   for (const Jump& jump : kJumps) {
-    if (jump.owner != owner) continue;
+    if (jump.owner != owner || jump.from.empty()) continue;
     if (const std::string lines = add_jump(jump, chains[{jump.table, jump.from}], saved); !lines.empty())
       out[jump.table] += lines;
   }
@@ -154,7 +166,7 @@ std::string own_rules(std::string_view saved, Owner owner) {
   for_each_rule(saved, [&](const SavedRule& rule) {
     const auto has = [&](const Jump& jump) {
       return jump.owner == owner && rule.table == jump.table &&
-             (rule.chain == jump.to || rule.target == jump.to);
+             (rule.chain == jump.to || (rule.target == jump.to && !jump.from.empty()));
     };
     if (std::ranges::any_of(kJumps, has)) out += fmt::format("{} {} {}\n", rule.table, rule.chain, rule.text);
   });
@@ -168,7 +180,8 @@ Result<void> put_rules(IpFamily family, const std::string& chains, Owner owner) 
   const std::lock_guard lock(mutex);
   for (int attempt = 1;; ++attempt) {
     MK_ASSIGN(const std::string saved, save_rules(family));
-    auto done = restore_rules(family, chains + missing_jumps(saved, owner));
+    auto done =
+        restore_rules(family, missing_hold(family, saved, owner) + chains + missing_jumps(saved, owner));
     if (done.ok() || attempt == kAttempts) return done;
   }
 }

@@ -1,6 +1,7 @@
 #include "mk/netlink/devices.h"
 
 #include <ifaddrs.h>
+#include <net/if.h>
 #include <netinet/in.h>
 #include <netpacket/packet.h>
 #include <sys/socket.h>
@@ -9,6 +10,8 @@
 #include <bit>
 #include <cstring>
 #include <optional>
+
+#include "mk/base/c_string.h"
 
 namespace mk::netlink {
 
@@ -44,7 +47,12 @@ std::vector<Device> network_devices() {
   for (const ifaddrs* item = all; item != nullptr; item = item->ifa_next) {
     const std::string name(item->ifa_name, std::strcspn(item->ifa_name, ":"));  // "eth0:1": a label of eth0's
     if (name.starts_with(kPodLinkPrefix) && name.find('-') == std::string::npos) continue;
-    if (item->ifa_addr != nullptr && item->ifa_addr->sa_family == AF_PACKET) {
+    // WireGuard, tun and PPP devices have no hardware address.
+    if (item->ifa_addr == nullptr) {
+      out.push_back({name, static_cast<int>(::if_nametoindex(c_string(name))), item->ifa_flags, "", {}});
+      continue;
+    }
+    if (item->ifa_addr->sa_family == AF_PACKET) {
       const auto* link = reinterpret_cast<const sockaddr_ll*>(item->ifa_addr);
       const std::size_t size = std::min<std::size_t>(link->sll_halen, sizeof link->sll_addr);
       out.push_back({name,

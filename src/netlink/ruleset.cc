@@ -1,5 +1,6 @@
 #include "mk/netlink/ruleset.h"
 
+#include <net/if.h>
 #include <netinet/in.h>  // before the kernel's headers, which then leave out what is in both
 
 #include <linux/netfilter.h>
@@ -43,9 +44,69 @@ void dump(int request, int family, const Attributes& filter,
   });
 }
 
-// `has_name` says that the expression before this one has loaded the name of the card.
-void read_expression(std::string_view expression, RulesetRule& rule, bool& has_name) {
-  const bool follows_name = std::exchange(has_name, false);
+void for_each_element(std::string_view list, const std::function<void(std::string_view)>& visit) {
+  while (!list.empty()) {
+    const std::string_view element = find_attribute(list, NFTA_LIST_ELEM);
+    if (element.empty()) break;
+    visit(element);
+    const auto end = static_cast<std::size_t>(element.data() - list.data()) + NLA_ALIGN(element.size());
+    list.remove_prefix(std::min(end, list.size()));
+  }
+}
+
+std::string card_in(std::string_view data) {
+  const std::string text(find_attribute(data, NFTA_DATA_VALUE));
+  return text.size() > IFNAMSIZ ? "+" : text.ends_with('\0') ? text.substr(0, text.find('\0')) : text + "+";
+}
+
+// The end of an interval has flags.
+std::vector<std::string> cards_in_set(int family, const std::string& table, const std::string& set) {
+  std::vector<std::string> out;
+  const auto add = [&out](std::string_view element) {
+    out.push_back(number_in(element, NFTA_SET_ELEM_FLAGS).value_or(0) != 0
+                      ? "+"
+                      : card_in(find_attribute(element, NFTA_SET_ELEM_KEY)));
+  };
+  dump(NFT_MSG_GETSETELEM, family,
+       Attributes().text(NFTA_SET_ELEM_LIST_TABLE, table).text(NFTA_SET_ELEM_LIST_SET, set),
+       [&add](std::string_view part) {
+         for_each_element(find_attribute(part, NFTA_SET_ELEM_LIST_ELEMENTS), add);
+       });
+  return out;
+}
+
+// What the expression before this one has loaded.
+enum class Loaded : std::uint8_t { kOther, kCardName, kConnectionMark };
+
+struct RuleReader {
+  int family;
+  const std::string& table;
+  RulesetRule& rule;
+  Loaded loaded = Loaded::kOther;
+
+  void read_condition(const std::string& name, std::string_view data, Loaded before);
+  void operator()(std::string_view expression);
+};
+
+void RuleReader::read_condition(const std::string& name, std::string_view data, Loaded before) {
+  rule.has_conditions = true;
+  const auto key = name == "meta" ? number_in(data, NFTA_META_KEY) : std::nullopt;
+  if (key == std::uint64_t{NFT_META_IIFNAME} && rule.cards.empty()) loaded = Loaded::kCardName;
+  for (const std::uint64_t card : {NFT_META_IIF, NFT_META_IIFNAME, NFT_META_IIFGROUP})
+    if (key == card) rule.cards = {"+"};
+  if (name == "ct" && number_in(data, NFTA_CT_KEY) == std::uint64_t{NFT_CT_MARK})
+    loaded = Loaded::kConnectionMark;
+  rule.compares_connection_mark |= before == Loaded::kConnectionMark && (name == "cmp" || name == "lookup");
+  rule.denies |= name == "lookup" && number_in(data, NFTA_LOOKUP_DREG) == std::uint64_t{NFT_REG_VERDICT};
+  if (before != Loaded::kCardName) return;
+  if (name == "cmp" && number_in(data, NFTA_CMP_OP) == std::uint64_t{NFT_CMP_EQ})
+    rule.cards = {card_in(find_attribute(data, NFTA_CMP_DATA))};
+  if (name == "lookup" && number_in(data, NFTA_LOOKUP_FLAGS).value_or(0) == 0)
+    rule.cards = cards_in_set(family, table, text_in(data, NFTA_LOOKUP_SET));
+}
+
+void RuleReader::operator()(std::string_view expression) {
+  const Loaded before = std::exchange(loaded, Loaded::kOther);
   const std::string name = text_in(expression, NFTA_EXPR_NAME);
   const std::string_view data = find_attribute(expression, NFTA_EXPR_DATA);
   if (name == "immediate") {
@@ -60,16 +121,7 @@ void read_expression(std::string_view expression, RulesetRule& rule, bool& has_n
              (name == "nat" && number_in(data, NFTA_NAT_TYPE) == std::uint64_t{NFT_NAT_SNAT})) {
     rule.translates_source = true;
   } else if (name != "counter" && name != "log") {
-    rule.has_conditions = true;
-    const auto key = name == "meta" ? number_in(data, NFTA_META_KEY) : std::nullopt;
-    has_name = key == std::uint64_t{NFT_META_IIFNAME} && rule.card.empty();
-    for (const std::uint64_t card : {NFT_META_IIF, NFT_META_IIFNAME, NFT_META_IIFGROUP})
-      if (key == card) rule.card = "+";
-    if (follows_name && name == "cmp") {
-      const std::string text(find_attribute(find_attribute(data, NFTA_CMP_DATA), NFTA_DATA_VALUE));
-      rule.card = text.ends_with('\0') ? text.substr(0, text.find('\0')) : text + "+";
-    }
-    rule.denies |= name == "lookup" && number_in(data, NFTA_LOOKUP_DREG) == std::uint64_t{NFT_REG_VERDICT};
+    read_condition(name, data, before);
   }
 }
 
@@ -92,24 +144,18 @@ std::vector<RulesetChain> ruleset_chains() {
 
 std::vector<RulesetRule> ruleset_rules(const RulesetTable& table) {
   std::vector<RulesetRule> out;
-  const auto visit = [&](std::string_view attributes) {
-    if (text_in(attributes, NFTA_RULE_TABLE) != table.name) return;  // old kernels ignore the filter
-    RulesetRule& rule = out.emplace_back();
-    rule.chain = text_in(attributes, NFTA_RULE_CHAIN);
-    rule.handle = number_in(attributes, NFTA_RULE_HANDLE).value_or(0);
-    rule.expressions = find_attribute(attributes, NFTA_RULE_EXPRESSIONS);
-    bool has_name = false;
-    for (std::string_view rest = rule.expressions; !rest.empty();) {
-      const std::string_view element = find_attribute(rest, NFTA_LIST_ELEM);
-      if (element.empty()) break;
-      read_expression(element, rule, has_name);
-      const auto end = static_cast<std::size_t>(element.data() - rest.data()) + NLA_ALIGN(element.size());
-      rest.remove_prefix(std::min(end, rest.size()));
-    }
-  };
-  for (const auto& [number, name] : kTableFamilies)
-    if (name == table.family)
-      dump(NFT_MSG_GETRULE, number, Attributes().text(NFTA_RULE_TABLE, table.name), visit);
+  const auto family =
+      std::ranges::find_if(kTableFamilies, [&](const auto& each) { return each.second == table.family; });
+  if (family == std::end(kTableFamilies)) return out;
+  dump(NFT_MSG_GETRULE, family->first, Attributes().text(NFTA_RULE_TABLE, table.name),
+       [&](std::string_view attributes) {
+         if (text_in(attributes, NFTA_RULE_TABLE) != table.name) return;  // old kernels ignore the filter
+         RulesetRule& rule = out.emplace_back();
+         rule.chain = text_in(attributes, NFTA_RULE_CHAIN);
+         rule.handle = number_in(attributes, NFTA_RULE_HANDLE).value_or(0);
+         rule.expressions = find_attribute(attributes, NFTA_RULE_EXPRESSIONS);
+         for_each_element(rule.expressions, RuleReader{family->first, table.name, rule});
+       });
   return out;
 }
 

@@ -112,7 +112,7 @@ Result<void> FirewallModel::add_edge(Netlink& netlink, const IpRange& pods) {
   std::string text = "*nat\n:MK-HOSTPORTS - [0:0]\n:MK-HOSTPORTS-MASQ - [0:0]\n";
   for (const char* protocol : {"tcp", "udp"}) {
     const std::string match = fmt::format("-p {0} -m {0} --sport {1}: ", protocol, kFirstTranslatedPort);
-    for (const std::string& rule : firewall::hold_for_gate(match)) text += "-A MK-HOSTPORTS " + rule + "\n";
+    text += fmt::format("-A MK-HOSTPORTS {}{}\n", match, firewall::kHoldForGate);
     text += fmt::format("-A MK-HOSTPORTS {}-j DNAT --to-destination {}\n", match, pods.at(2).str());
   }
   MK_TRY(firewall::put_rules(family_, text + "COMMIT\n", firewall::Owner::kHostPorts));

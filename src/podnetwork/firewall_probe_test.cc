@@ -95,6 +95,29 @@ TEST_CASE("a published port must pass every chain that meets its packets", "[roo
        {"nft 'table inet f { chain c { type filter hook forward priority 0; policy drop; "
         "iifname \"vethmk*\" accept; }; }'",
         kBlocked, true}},
+      {input,
+       {"iptables -t mangle -A PREROUTING -j MARK --set-mark 1; iptables -I INPUT -m mark --mark 1 -j DROP",
+        kBlocked, true}},
+      {input,
+       {"iptables -t mangle -A PREROUTING -j MARK --or-mark 0x3f00; iptables -A FORWARD -i wan0 -o a -j "
+        "DROP; iptables -D INPUT 1",
+        kBlocked, true}},
+      {input, {"iptables -I INPUT -m connmark --mark 1 -j DROP", kBlocked}},
+      {input, {"iptables -I INPUT -m connmark --mark 1/0xfffffff -j DROP", kOpen}},
+      {input,
+       {"nft 'table inet f { chain c { type filter hook input priority 0; ct mark 1 drop; }; }'", kBlocked}},
+      {input,
+       {"nft 'table inet f { chain c { type filter hook forward priority 0; iifname \"vethmk*\" accept; "
+        "iifname != other0 drop; }; }'",
+        kBlocked}},
+      {input,
+       {"nft 'table inet f { chain c { type filter hook forward priority 0; policy drop; iifname \"vethmk*\" "
+        "accept; iifname { a, b } drop; }; }'",
+        kOpen}},
+      {input,
+       {"nft 'table inet f { chain c { type filter hook forward priority 0; iifname \"vethmk*\" accept; "
+        "iifname wan0 oifname a drop; counter reject; }; }'",
+        kBlocked, true}},
       {bans, {"iptables -N USER; iptables -A USER -i wan0 -j DROP; iptables -A FORWARD -j USER", kBlocked}},
       {bans, {"iptables -A FORWARD ! -i wan0 -j DROP", kOpen}},
       {bans,

@@ -32,8 +32,7 @@ std::string host_port_rules(IpFamily family, const std::vector<HostPort>& ports)
     const std::string match =
         fmt::format("{0}-p {1} -m {1} --dport {2} ",
                     any ? "" : fmt::format("-d {}/{} ", port.host_ip, words.bits), protocol, port.host_port);
-    for (const std::string& rule : firewall::hold_for_gate(match))
-      to_pods += "-A MK-HOSTPORTS " + rule + "\n";
+    to_pods += fmt::format("-A MK-HOSTPORTS {}{}\n", match, firewall::kHoldForGate);
     to_pods += fmt::format("-A MK-HOSTPORTS {}-j DNAT --to-destination {}\n", match,
                            endpoint_text(pod_ip, port.container_port));
     // The pod itself and the node's loopback cannot be answered under their own addresses.

@@ -123,12 +123,14 @@ Result<void> NodeRules::write_family(const Edge& edge) {
   host.has_random_fully = has_random_fully_;
   if (others.has_input_chain()) {
     const auto opened = open_gate(netlink, edge, others, saved);
-    const auto returned = opened.ok() ? return_to_cards(netlink, family, others, host) : opened;
-    // If only one kind of chain can be asked, it is the input chains wherever they deny by default.
+    const auto returned = opened.ok() ? return_to_cards(netlink, family, others) : opened;
+    // Without the filters, the gate closes the ports of some cards. Only a firewall's default is worth that.
     host.uses_gate = returned.ok() || (opened.ok() && host.has_firewall);
+    host.returns_to_cards = !others.forwarding_cards.empty();
     if (!returned.ok() && host.has_firewall && !std::exchange(has_told_of_gate_, true))
-      kRulesLog.warn("some rules of the firewall do not apply to published ports; `mk check` tells why",
-                     "error", returned.error().message());
+      kRulesLog.warn(
+          "mk cannot apply all rules of the firewall to published ports; `mk check` tells what follows",
+          "error", returned.error().message());
   }
   MK_TRY(write_edge(edge, host, saved));
   // Until the runtime has told the ports, those of an earlier start stay.
@@ -160,25 +162,21 @@ Result<void> NodeRules::open_gate(Netlink& netlink, const Edge& edge, const fire
   for (const Edge& each : edges_)
     if (each.pods) pods.push_back(*each.pods);
   MK_ASSIGN(const int index, put_node_link(netlink, pods, of_family(edges_, IpFamily::kV6) != nullptr));
-  // firewalld drops an IPv6 packet unless the route to its source leads through the device of its arrival.
-  const auto is_firewalld = [](const auto& chain) {
-    return chain.tool == firewall::ForeignChain::Tool::kFirewalld;
-  };
-  if (edge.family() == IpFamily::kV6 && std::ranges::any_of(host.chains, is_firewalld))
-    MK_TRY(netlink.put_marked_route(IpFamily::kV6, firewall::kHeldMark, ~firewall::kMasqueradeMark, index));
-  return write(edge.family(), Owner::kGate, firewall::gate_rules(edge.family()), saved);
+  if (host.checks_ipv6_sources(edge.family()))
+    MK_TRY(netlink.put_marked_route(IpFamily::kV6, firewall::kLinkMark, firewall::kCopyMarkMask, index));
+  return write(edge.family(), Owner::kGate, firewall::gate_rules(edge.family(), host), saved);
 }
 
 Result<void> NodeRules::return_to_cards(Netlink& netlink, IpFamily family,
-                                        const firewall::HostFirewall& others, firewall::EdgeHost& host) {
-  Returns wanted{netlink.link(firewall::kGateLink).value_or(LinkInfo()).index, host.cards};
+                                        const firewall::HostFirewall& others) {
+  Returns wanted{netlink.link(firewall::kGateLink).value_or(LinkInfo()).index, hosts_[family].cards};
   std::erase_if(wanted.second, [&others](const auto& card) { return !others.depends_on(card.first); });
   if (std::exchange(returns_[family], {}) != wanted)
     if (auto done = netlink.set_card_returns(wanted.first, family, wanted.second); !done.ok()) {
       (void)netlink.set_card_returns(wanted.first, family, {});  // which cannot fail
       return done;
     }
-  host.returning_cards = (returns_[family] = std::move(wanted)).second;
+  returns_[family] = std::move(wanted);
   return ok();
 }
 
@@ -203,7 +201,7 @@ Result<void> NodeRules::tear_down() {
   edges_.clear();
   written_.clear();
   MK_ASSIGN(Netlink netlink, Netlink::open());
-  netlink.delete_marked_route(IpFamily::kV6, firewall::kHeldMark, ~firewall::kMasqueradeMark);
+  netlink.delete_marked_route(IpFamily::kV6, firewall::kLinkMark, firewall::kCopyMarkMask);
   MK_TRY(netlink.delete_link(firewall::kNodeLink));
   for (const IpFamily family : firewall::iptables_families())
     for (const Owner owner : {Owner::kHostPorts, Owner::kPods, Owner::kGate})

@@ -46,8 +46,7 @@ class NodeRules {
   Result<void> write_edge(const firewall::Edge& edge, firewall::EdgeHost host, std::string_view saved);
   Result<void> open_gate(Netlink& netlink, const firewall::Edge& edge, const firewall::HostFirewall& host,
                          std::string_view saved);
-  Result<void> return_to_cards(Netlink& netlink, IpFamily family, const firewall::HostFirewall& others,
-                               firewall::EdgeHost& host);
+  Result<void> return_to_cards(Netlink& netlink, IpFamily family, const firewall::HostFirewall& others);
   Result<void> write(IpFamily family, firewall::Owner owner, std::string text, std::string_view saved);
 
   std::mutex mutex_;

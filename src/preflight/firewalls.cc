@@ -81,16 +81,21 @@ CheckResults check_host_firewall(IpFamily family) {
     out.push_back(
         {CheckResult::Mark::kOk, subject, "no nftables chain denies the traffic of pods by default", ""});
   if (host.denies_connections() && !firewall::has_gate(family))
-    out.push_back({CheckResult::Mark::kNote, subject,
-                   "this kernel lacks the iptables target TEE or the table security, so the firewall's "
-                   "forwarding rules decide about published ports",
-                   ""});
-  if (host.denies_connections() && !host.forwarding_cards.empty() && !podnetwork::can_return_to_cards())
     out.push_back(
         {CheckResult::Mark::kNote, subject,
-         "this kernel lacks the tc action mirred or the classifier u32, so forwarding rules that name a "
-         "card do not apply to published ports",
+         "this kernel lacks the iptables targets TEE and CONNMARK or the table security, so the firewall's "
+         "forwarding rules decide about published ports",
          ""});
+  if (host.denies_connections() && !host.forwarding_cards.empty() && !podnetwork::can_return_to_cards())
+    out.push_back({CheckResult::Mark::kNote, subject,
+                   "this kernel lacks the tc action mirred or the classifier u32, so published ports are "
+                   "closed at the cards that forwarding rules name",
+                   ""});
+  if (host.denies_by_connection_mark)
+    out.push_back({CheckResult::Mark::kNote, subject,
+                   "published ports are closed, because an input rule denies by the whole connection mark; "
+                   "give that rule the mask 0xfffffff",
+                   ""});
   if (!firewall::has_rpfilter(family))
     out.push_back({CheckResult::Mark::kNote, subject,
                    family == IpFamily::kV4

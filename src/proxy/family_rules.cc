@@ -52,6 +52,7 @@ rt::Task<Result<void>> FamilyRules::start() {
   facts.service_cidr = service_cidr_;
   facts.routed_networks = routed_networks_;
   facts.random_fully = features.random_fully;
+  facts.has_connmark = co_await pool_.run(std::bind_front(firewall::has_connmark, family_));
   facts.serves = serves_;
   facts.published = published_;
   facts.node_port_addresses = node_port_addresses_;

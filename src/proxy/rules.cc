@@ -204,7 +204,7 @@ class PortRules {
 
   void external_chain() {
     if (cluster_.empty()) return;
-    Rules& rules = own(ext_) = firewall::hold_for_gate("");
+    Rules& rules = own(ext_) = {firewall::kHoldForGate};
     if (!port_.external_local) {
       rules.push_back(fmt::format("{} -j MK-MARK-MASQ", comment("masquerade external traffic")));
       rules.push_back(fmt::format("-j {}", svc_));
@@ -323,7 +323,7 @@ std::vector<FixedChain> fixed_chains(const Facts& facts) {
         "-m comment --comment \"node ports; this must be the last rule\" -m addrtype --dst-type LOCAL -j "
         "MK-NODEPORTS");
   // The host's firewall judges a packet that waits for the gate, and these rules see its copy.
-  unpublished.push_back(firewall::is_held() + " -j RETURN");
+  if (facts.has_connmark) unpublished.push_back(firewall::is_held() + " -j RETURN");
   // This closes host ports, whether mk or a CNI plugin has written their rules.
   if (!facts.published.has_all(facts.family) && !facts.cluster_cidr.empty())
     unpublished.push_back(

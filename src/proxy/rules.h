@@ -33,6 +33,7 @@ struct Facts {
   std::string cluster_cidr;  // where pods live; "": unknown, then only hairpins are masqueraded
   std::string service_cidr = {};
   std::vector<IpRange> routed_networks = {};  // as in ProxyOptions
+  bool has_connmark = true;                   // without it, no packet waits for the gate
   bool random_fully = true;                   // this iptables knows MASQUERADE --random-fully
   // A host with nf_conntrack_tcp_be_liberal has asymmetric routes, whose packets are INVALID.
   bool drop_invalid = true;

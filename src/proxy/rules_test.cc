@@ -67,8 +67,7 @@ TEST_CASE("rules: a node port Service with two endpoints", "[proxy]") {
                {slice(kOne + "," + kTwo)}) ==
       R"(nat -A MK-NODEPORTS -p tcp -m tcp --dport 30080 -m comment --comment "ns/web node port" -j MK-EXT-DR
 nat -A MK-SERVICES -d 10.43.0.7/32 -p tcp -m tcp --dport 80 -m comment --comment "ns/web cluster IP" -j MK-SVC-DR
-nat -A MK-EXT-DR -m mark --mark 0x1000/0x1000 -j MARK --or-mark 0x800
-nat -A MK-EXT-DR -m mark --mark 0x1800/0x1800 -j ACCEPT
+nat -A MK-EXT-DR -j MK-HOLD
 nat -A MK-EXT-DR -m comment --comment "ns/web masquerade external traffic" -j MK-MARK-MASQ
 nat -A MK-EXT-DR -j MK-SVC-DR
 nat -A MK-SEP-C2 -s 10.42.1.12/32 -m comment --comment "ns/web hairpin" -j MK-MARK-MASQ
@@ -137,8 +136,7 @@ TEST_CASE("rules: a load balancer with local policies and source ranges", "[prox
 nat -A MK-SERVICES -d 10.43.0.7/32 -p tcp -m tcp --dport 80 -m comment --comment "ns/web cluster IP" -j MK-SVL-DR
 nat -A MK-SERVICES -d 192.0.2.9/32 -p tcp -m tcp --dport 80 -m comment --comment "ns/web load balancer IP" -j MK-FW-DR
 filter -A MK-EXTERNAL -d 192.0.2.9/32 -p tcp -m tcp --dport 80 -m comment --comment "ns/web source not allowed" -j DROP
-nat -A MK-EXT-DR -m mark --mark 0x1000/0x1000 -j MARK --or-mark 0x800
-nat -A MK-EXT-DR -m mark --mark 0x1800/0x1800 -j ACCEPT
+nat -A MK-EXT-DR -j MK-HOLD
 nat -A MK-EXT-DR -s 10.42.0.0/16 -m comment --comment "ns/web pods reach every endpoint" -j MK-SVC-DR
 nat -A MK-EXT-DR -m addrtype --src-type LOCAL -m comment --comment "ns/web masquerade the node itself" -j MK-MARK-MASQ
 nat -A MK-EXT-DR -m addrtype --src-type LOCAL -m comment --comment "ns/web the node reaches every endpoint" -j MK-SVC-DR
@@ -164,8 +162,7 @@ TEST_CASE("rules: local policies with endpoints on other nodes only", "[proxy]")
       R"(nat -A MK-NODEPORTS -p tcp -m tcp --dport 30080 -m comment --comment "ns/web node port" -j MK-EXT-DR
 filter -A MK-EXTERNAL -p tcp -m tcp --dport 30080 -m addrtype --dst-type LOCAL -m comment --comment "ns/web has no local endpoints" -j DROP
 filter -A MK-SERVICES -d 10.43.0.7/32 -p tcp -m tcp --dport 80 -m comment --comment "ns/web has no local endpoints" -j DROP
-nat -A MK-EXT-DR -m mark --mark 0x1000/0x1000 -j MARK --or-mark 0x800
-nat -A MK-EXT-DR -m mark --mark 0x1800/0x1800 -j ACCEPT
+nat -A MK-EXT-DR -j MK-HOLD
 nat -A MK-EXT-DR -s 10.42.0.0/16 -m comment --comment "ns/web pods reach every endpoint" -j MK-SVC-DR
 nat -A MK-EXT-DR -m addrtype --src-type LOCAL -m comment --comment "ns/web masquerade the node itself" -j MK-MARK-MASQ
 nat -A MK-EXT-DR -m addrtype --src-type LOCAL -m comment --comment "ns/web the node reaches every endpoint" -j MK-SVC-DR
@@ -193,7 +190,7 @@ COMMIT
 :MK-FORWARD-PROXY - [0:0]
 :MK-LOOPBACK-PROXY - [0:0]
 :MK-SERVICES - [0:0]
--A MK-EXTERNAL -m mark --mark 0x1800/0x1800 -j RETURN
+-A MK-EXTERNAL -m connmark --mark 0x10000000/0x10000000 -j RETURN
 -A MK-FORWARD-PROXY -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT
 -A MK-FORWARD-PROXY -m conntrack --ctstate INVALID -j DROP
 -A MK-FORWARD-PROXY -s 10.42.0.0/16 -m comment --comment "service traffic" -m mark --mark 0x4000/0x4000 -j ACCEPT

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "mk/base/ip.h"
+#include "mk/firewall/host_firewall.h"
 
 // The rules that decide which packets enter the cluster at this node. They judge a packet by where it came
 // from, before any translation. Pure. src/firewall/README.md follows a packet through them.
@@ -36,7 +37,7 @@ struct EdgeHost {
   std::vector<Address> overlapping = {};  // its addresses in networks that overlap the cluster's ranges
   std::vector<std::string> bridges = {};  // of other programs, whose frames br_netfilter shows to iptables
   std::map<std::string, int> cards = {};  // the indexes of its devices that have addresses
-  std::map<std::string, int> returning_cards = {};  // those at which the gate's copies arrive again
+  bool returns_to_cards = false;          // some of the gate's copies arrive at their cards again
   bool has_former_bridge = false;
   bool forwards_only_for_mk = false;  // no other program has turned forwarding on
   bool has_firewall = false;          // it denies connections to the machine by default
@@ -52,12 +53,12 @@ std::string edge_rules(const Edge& edge, const EdgeHost& host);
 // The chains of Owner::kGate. A new connection from outside to a published port first passes the host's input
 // chains untranslated, as if a socket had that port. If they admit its packet, the gate sends a copy through
 // a veth pair or back to its card, and that copy is translated.
-std::string gate_rules(IpFamily family);
+std::string gate_rules(IpFamily family, const HostFirewall& host);
 
-// The rules that precede a translation of a published port, and hold a packet back for the gate. `match` is
-// empty or ends with a space.
-std::vector<std::string> hold_for_gate(const std::string& match);
-// Matches a packet that was held.
+// This rule precedes each translation of a published port, and holds a packet back for the gate.
+inline constexpr const char* kHoldForGate = "-j MK-HOLD";
+// These match a packet that was held, and a copy that has arrived at its card.
 std::string is_held();
+std::string is_returned();
 
 }  // namespace mk::firewall

@@ -25,6 +25,7 @@ struct ForeignChain {
   bool precedes_mk = true;         // false: mk's rules accept the packets of pods before this chain sees them
   bool names_pod_links = false;    // its table has a rule for the links of pods
   bool names_pod_bridge = false;   // its table has a rule for the bridge of earlier releases
+  std::uint64_t final_denial = 0;  // in nftables: the handle of its last rule, if that denies everything
 };
 
 struct HostFirewall {
@@ -33,12 +34,16 @@ struct HostFirewall {
 
   // The rules treat a forwarded packet from these cards in their own way. A final "+" stands for any ending.
   std::set<std::string> forwarding_cards;
+  // The gate's bit in the mark could hide a connection from such a rule, so the gate then passes nothing.
+  bool denies_by_connection_mark = false;
   bool marks_by_card = false;  // as a host with two uplinks does to route its replies
   bool iptables_names_only_bridge =
       false;  // its rules name the bridge of earlier releases, but not the links
 
   bool depends_on(std::string_view card) const;  // It is one of the forwarding_cards.
   bool has_input_chain() const;
+  // firewalld drops an IPv6 packet unless the route to its source leads through the device of its arrival.
+  bool checks_ipv6_sources(IpFamily family) const;
   bool denies_connections() const;  // by default; a forwarding policy such as Docker's does not
   // Only the chains that deny by default, that mk cannot override, and whose tables do not name its links.
   HostFirewall denying_own_links() const;

@@ -27,7 +27,8 @@ IptablesFeatures features_of_version(std::string_view version);
 
 // These two write a rule into a chain that nothing leads to, and remove it.
 bool has_rpfilter(IpFamily family);
-bool has_gate(IpFamily family);  // the target TEE, and the table "security"
+bool has_connmark(IpFamily family);
+bool has_gate(IpFamily family);  // connmark, the target TEE, and the table "security"
 
 // The output of iptables-save, for one table or for all.
 Result<std::string> save_rules(IpFamily family, std::string_view table = "");

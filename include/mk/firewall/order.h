@@ -20,13 +20,17 @@ inline constexpr int kServiceSnatPriority = 99;  // sets the mark that iptables 
 
 // The bit of the packet mark that requests masquerading. It is the one that kube-proxy uses.
 inline constexpr std::uint32_t kMasqueradeMark = 0x4000;
-// The bits of a connection's first packet that comes from outside, and that waits for the gate (edge.h).
-inline constexpr std::uint32_t kOutsideMark = 0x1000, kHeldMark = 0x800;
-inline constexpr std::uint32_t kReturnedMark = 0x400;  // The gate has returned the packet to its card.
+// The bit of the connection mark of a packet that waits for the gate (edge.h). That connection is never
+// confirmed.
+inline constexpr std::uint32_t kHeldMark = 0x10000000;
+// Values of the highest byte of the packet mark of the gate's copy: it must arrive at its card, or at mk's
+// link.
+inline constexpr std::uint32_t kCopyMarkMask = 0xff000000, kReturnedMark = 0x6d000000, kLinkMark = 0x6c000000;
 
 enum class Owner : std::uint8_t { kServices, kPods, kHostPorts, kGate };
 
-// Restores `chains`, and adds the owner's missing jumps at their places. Blocking.
+// Restores `chains`, and adds the owner's missing jumps at their places. Behind a firewall, published ports
+// stay closed until Owner::kPods has written the chain MK-HOLD. Blocking.
 Result<void> put_rules(IpFamily family, const std::string& chains, Owner owner);
 // Removes the owner's jumps and their targets, which must not jump to further chains. Blocking.
 Result<void> remove_rules(IpFamily family, Owner owner);

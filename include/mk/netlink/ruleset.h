@@ -31,9 +31,10 @@ struct RulesetRule {
   bool translates_source = false;  // it masquerades
   bool leaves_chain = false;       // it jumps or returns
   bool has_conditions = false;
-  // The name with which it compares the device of a packet's arrival. As in iptables, a final "+" stands for
-  // any ending, so "+" alone is also used for a set or an index.
-  std::string card;
+  bool compares_connection_mark = false;  // without a mask
+  // The devices of arrival that it tells apart from the others. As in iptables, a final "+" stands for any
+  // ending, so "+" alone is used for a negation, an index or a group.
+  std::vector<std::string> cards;
   std::string expressions;  // in the kernel's encoding
 };
 

@@ -69,7 +69,7 @@ class BehindUfw(unittest.TestCase):
         probe = [{"kind": "tcp", "address": CARD, "port": BALANCER_NODE_PORT}]
         eventually(lambda: site.outside["far"].attempt(probe)[0], 10, "the port at the second card")
         site.server.run("ufw", "route", "deny", "in", "on", "eth1", "from", "192.0.2.66")
-        eventually(lambda: "-i eth1 " in site.server.run("iptables", "-t", "nat", "-S", "MK-ORIGIN").stdout, 20, "a new rule")
+        eventually(lambda: "-i eth1 " in site.server.run("iptables", "-t", "security", "-S").stdout, 20, "a new rule")
         self.assertEqual(site.outside["far"].attempt(probe + [{**probe[0], "port": HOST_PORT}]), [True, False])
         site.server.run("ufw", "route", "deny", "in", "on", "eth1")
         eventually(lambda: not site.outside["far"].attempt(probe)[0], 20, "the rule for that card")
