@@ -186,6 +186,13 @@ Result<void> put_rules(IpFamily family, const std::string& chains, Owner owner) 
   }
 }
 
+Result<void> remove_unused_hold(IpFamily family) {
+  MK_ASSIGN(const std::string saved, save_rules(family));
+  const auto has = [&saved](const char* text) { return saved.find(text) != std::string::npos; };
+  if (!has("\n:MK-HOLD ") || has("\n:MK-EDGE ") || has(" -j MK-HOLD\n")) return ok();
+  return restore_rules(family, "*nat\n:MK-HOLD - [0:0]\n-X MK-HOLD\nCOMMIT\n");
+}
+
 Result<void> remove_rules(IpFamily family, Owner owner) {
   MK_ASSIGN(const std::string saved, save_rules(family));
   std::set<std::pair<std::string_view, std::string_view>> targets;

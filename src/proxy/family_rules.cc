@@ -267,7 +267,7 @@ rt::Task<Result<void>> FamilyRules::tear_down() {
   everything_ = true;
   std::string text = remove_all(found);
   if (!text.empty()) MK_CO_TRY(co_await restore(std::move(text)));
-  co_return ok();
+  co_return co_await pool_.run(std::bind_front(firewall::remove_unused_hold, family_));
 }
 
 }  // namespace mk::proxy

@@ -34,6 +34,8 @@ enum class Owner : std::uint8_t { kServices, kPods, kHostPorts, kGate };
 Result<void> put_rules(IpFamily family, const std::string& chains, Owner owner);
 // Removes the owner's jumps and their targets, which must not jump to further chains. Blocking.
 Result<void> remove_rules(IpFamily family, Owner owner);
+// Removes the MK-HOLD that put_rules() has made on a machine without the edge. Blocking.
+Result<void> remove_unused_hold(IpFamily family);
 
 // These two read the output of iptables-save.
 
