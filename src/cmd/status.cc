@@ -10,6 +10,7 @@
 #include "mk/cmd/verbs.h"
 #include "mk/doctor/examine.h"
 #include "mk/instance/health_notes.h"
+#include "mk/node/own_programs.h"
 #include "mk/preflight/open_ports.h"
 #include "mk/rt/loop.h"
 #include "status_screen.h"
@@ -94,6 +95,10 @@ int show_ports(const NodeFlags& flags, bool is_json) {
   if (!listeners.ok()) return fail("status", listeners.error());
   auto ports =
       preflight::open_ports(*note, netlink::network_devices(), *listeners, netlink::socket_holders());
+  // A machine may have no other iptables than the one that comes with mk.
+  if (const auto offered = node::offer_own_programs(node::own_programs(), flags.options().prefer_bundled_bin);
+      !offered.ok())
+    return fail("status", offered.error());
   preflight::ask_firewall(ports);
   if (is_json)
     print_json(api::JsonObject{{"ports", preflight::ports_json(ports)}});

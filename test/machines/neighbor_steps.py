@@ -45,6 +45,8 @@ def tell_of_firewalld(machine: Machine, story: Story) -> None:
     story.step("NetworkManager leaves the interfaces alone, and no port was opened", lambda: machine.run(
         "nmcli device; ! nmcli -t device | grep -E '^(veth)?mk' | grep -v unmanaged && "
         "[ \"$(firewall-cmd --list-ports)\" = 30080/tcp ]"))
+    story.step("mk status --ports shows which ports firewalld blocks", lambda: machine.run(
+        "mk status --ports > /tmp/ports; grep '6443/tcp.*blocked by' /tmp/ports && ! grep '30080/tcp.*block' /tmp/ports"))
     story.step("the exemptions are removed", lambda: machine.run("/usr/local/lib/mk/exempt-interfaces remove"))
     story.step("mk check notes firewalld", lambda: machine.run("mk check | grep -A1 '^note.*firewalld'"))
     follow_the_doctor(machine, story, "firewalld")
