@@ -92,9 +92,13 @@ int show_ports(const NodeFlags& flags, bool is_json) {
                                 ::geteuid() == 0 ? "no node has started here with the data directory " + data
                                                  : "only root can list the ports of a node"));
   const auto listeners = netlink::listeners();
-  if (!listeners.ok()) return fail("status", listeners.error());
+  if (!listeners.ok())
+    fmt::print(stderr,
+               "mk status: the list lacks the ports of programs, because it needs CONFIG_INET_DIAG: {}\n",
+               listeners.error().message());
   auto ports =
-      preflight::open_ports(*note, netlink::network_devices(), *listeners, netlink::socket_holders());
+      preflight::open_ports(*note, netlink::network_devices(),
+                            listeners.value_or(std::vector<netlink::Listener>()), netlink::socket_holders());
   // A machine may have no other iptables than the one that comes with mk.
   if (const auto offered = node::offer_own_programs(node::own_programs(), flags.options().prefer_bundled_bin);
       !offered.ok())

@@ -16,7 +16,8 @@ def tell(machine: Machine, story: Story) -> None:
     story.step("mk check passes and names what the kernel lacks", lambda: machine.run(
         "mk check --flannel-backend host-gw > /tmp/check; code=$?; cat /tmp/check; "
         f"for each in {NOTES}; do grep -q ^note.*$each /tmp/check || exit; done; exit $code"))
-    story.step("mk check refuses the default network", lambda: machine.run("mk check | grep -i '^MISSING.*vxlan'"))
+    story.step("mk check refuses the default network", lambda: machine.run(
+        "mk check --flannel-backend vxlan | grep -i '^MISSING.*vxlan'"))
     story.step("mk check refuses the bundled iptables", lambda: machine.run(
         "PATH=/usr/local/lib/mk/xtables:$PATH mk check --flannel-backend host-gw | grep -A1 '^MISSING.*CONFIG_NF_TABLES'"))
     story.step("mk check runs a container with the bundled crun", lambda: machine.run(
