@@ -21,7 +21,7 @@ from machine import CommandFailed, Machine
 
 PREPARED = "prepared"  # what QEMU calls the saved machine
 PACKAGES = ("runc iptables iproute2 nftables conntrack python3 busybox-static redis-server curl procps apparmor crun "
-            "nfs-common nfs-ganesha nfs-ganesha-vfs xfsprogs")
+            "nfs-common nfs-ganesha nfs-ganesha-vfs xfsprogs restic")
 PREPARE = (f"set -o pipefail; apt-get -o Acquire::Check-Valid-Until=false update > /dev/null; "
            f"DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends {PACKAGES} 2>&1 | tail -3")
 
@@ -36,7 +36,7 @@ def pack(program: Path) -> None:
     for path in re.findall(r"=> (/\S+)", listed):
         if not re.search(r"/lib(c|m)\.so", path):
             shutil.copy(path, folder / "lib")
-    for name in ("test/system", "scripts", "examples"):
+    for name in ("test/system", "scripts", "examples", "include", "src/api/data"):
         shutil.copytree(ROOT / name, folder / name, ignore=shutil.ignore_patterns("__pycache__", "node_modules"))
     (IMAGES / "web").mkdir(exist_ok=True)
     subprocess.run(["tar", "-C", str(folder), "-czf", str(IMAGES / "web/work.tgz"), "."], check=True)

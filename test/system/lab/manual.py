@@ -38,6 +38,8 @@ def shell(cluster, script, check=True, **variables):
             (folder / "bin" / name).symlink_to(os.path.abspath(cluster.mk))
     variables.update(PATH=f"{folder}/bin:{os.environ['PATH']}", HOME=folder, KUBECONFIG=cluster.kubeconfig + ".local",
                      MK_CONFIG=folder / "config.yaml", MK_DATA_DIR=cluster.data)
+    if "LD_LIBRARY_PATH" in os.environ:  # test/machines/kernel.py brings mk's libraries along
+        variables.setdefault("LD_LIBRARY_PATH", os.environ["LD_LIBRARY_PATH"])
     return cluster.host.run("env", "-i", "-C", str(folder), *(f"{name}={value}" for name, value in variables.items()),
                             "sh", "-ec", script, check=check)
 
