@@ -77,7 +77,7 @@ MANAGED_KEYS = {
                              "the file systems inside it that a restore could not bring back; remove it to start without them"),
     "mk.io/namespace-uid": ("PersistentVolume annotation", "the namespace whose claims may get its retained directory"),
     "host-path.mk.io/": ("Node annotation", "followed by a digest: a machine's id, and a `hostPath` that a pod has written to, "
-                         "or with `-read` has only read"),
+                         "or with `-read` has only read. `-target` has the path that its links lead to"),
     "withheld.mk.io/": ("PersistentVolume annotation",
                         "followed by a node's name: another machine has taken that name; remove it to hand the volume over"),
     "mk.io/trash-retention": ("PersistentVolume annotation", "how long its data stays in the trash, such as `12h` or `0`"),

@@ -4,6 +4,7 @@
 #include <filesystem>
 
 #include "mk/api/host_path_marks.h"
+#include "mk/api/mirror.h"
 #include "mk/api/places.h"
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
@@ -81,7 +82,17 @@ bool may_hold_data(corev1::HostPathVolumeSource source) {
 
 bool differs_by_node(const Object& volume) {
   const auto spec = corev1::PersistentVolume(volume).spec();
-  return spec.host_path() && !spec.node_affinity() && may_hold_data(spec.host_path());
+  const auto names_one_host = [](corev1::NodeSelectorRequirement each) {
+    return (each.key() == "kubernetes.io/hostname" || each.key() == "metadata.name") &&
+           each.op().text() == "In" && each.values().size() == 1;
+  };
+  const auto terms = spec.node_affinity().required().node_selector_terms();
+  const bool is_tied =
+      terms.size() == 1 && (std::ranges::any_of((*terms.begin()).match_expressions(), names_one_host) ||
+                            std::ranges::any_of((*terms.begin()).match_fields(), names_one_host));
+  return volume::is_host_directory(volume) && !is_tied && volume.label(volume::kLocalPathNode).empty() &&
+         volume.annotation(mirror::kRecord).empty() &&
+         (spec.local() ? !is_system_path(spec.local().path()) : may_hold_data(spec.host_path()));
 }
 
 bool opts_out(const Object& object) {

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "mk/api/any_object.h"
+#include "mk/api/host_path_marks.h"
 #include "mk/api/pod_placement.h"
 #include "mk/api/pods.h"
 #include "mk/api/views/appsv1.h"
@@ -111,7 +112,13 @@ std::string Workload::subject() const {
 
 std::string claim_name_for(const Workload& workload, const Place& place) {
   constexpr std::size_t kPartMax = 30;
-  std::string last = to_lower(place.name.substr(place.name.rfind('/') + 1));
+  const auto is_twin = [end = place.name.substr(place.name.rfind('/') + 1)](const Place& each) {
+    return each.name.ends_with("/" + end);
+  };
+  // Docker's volumes all end in "_data".
+  const bool needs_parent = std::ranges::count_if(workload.places, is_twin) > 1;
+  std::string last =
+      to_lower(place.name.substr(place.name.rfind('/', place.name.rfind('/') - (needs_parent ? 1 : 0)) + 1));
   std::erase_if(last, [](unsigned char c) { return c > 'z' || std::isalnum(c) == 0; });
   return fmt::format("{}-{}",
                      workload.object.name().substr(0, std::min(kPartMax, workload.object.name().find('.'))),
@@ -140,6 +147,13 @@ Site::Site(Lists lists) : lists_(std::move(lists)) {
     for (const Object& each : all(resource)) by_name_[site_key(resource, each.ns(), each.name())] = each;
   for (const Object& node : all("nodes"))
     for (const std::string& path : recorded_paths(node)) nodes_by_path_.emplace(path, node.name());
+  for (const Object& node : all("nodes"))
+    for (const auto& [key, value] : corev1::Node(node).metadata().annotations())
+      if (key.starts_with(kHostPathRecord) && key.ends_with(kTargetSuffix))
+        link_targets_[fmt::format(
+            "{}{}", node.name(),
+            recorded_path(node.annotation(key.substr(0, key.size() - kTargetSuffix.size()))))] =
+            recorded_path(value);
   for (const Object& each : all("persistentvolumes"))
     if (const auto spec = corev1::PersistentVolume(each).spec(); !volume::data_node(each).empty())
       by_directory_[std::string(volume::data_node(each)) +
@@ -201,8 +215,20 @@ std::set<std::string> Site::nodes_with(const Workload& workload, const Place& pl
   return out;
 }
 
+std::set<std::string> Site::nodes_with_read(const Place& place) const {
+  std::set<std::string> out;
+  for (const Object& node : all("nodes"))
+    for (const auto& [key, value] : corev1::Node(node).metadata().annotations())
+      if (key.starts_with(kHostPathRecord) && key.ends_with(kReadSuffix) &&
+          recorded_path(value) == place.name)
+        out.emplace(node.name());
+  return out;
+}
+
 Object Site::volume_around(const std::string& node, const std::string& path) const {
-  for (std::string key = node + path; key.find('/') != std::string::npos; key.erase(key.rfind('/')))
+  const auto link = link_targets_.find(node + path);
+  for (std::string key = node + (link == link_targets_.end() ? path : link->second);
+       key.find('/') != std::string::npos; key.erase(key.rfind('/')))
     if (const auto found = by_directory_.find(key); found != by_directory_.end()) return found->second;
   return {};
 }

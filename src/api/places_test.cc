@@ -39,6 +39,42 @@ constexpr char kTwoNodes[] =
     "'id:/srv/photos'}}}, "
     "{metadata: {name: two}}]\n";
 
+TEST_CASE("a hostPath is judged by the path that its links lead to") {
+  const auto gaps_with = [](const std::string& target) {
+    return gaps_of(
+        site_from(album(spec_with(kPhotos)) +
+                  "persistentvolumes: [{metadata: {name: v, labels: {mk.io/backup-node: one}}, spec: {local: "
+                  "{path: /srv}}}]\n"
+                  "nodes: [{metadata: {name: one, annotations: {host-path.mk.io/1: 'id:/srv/photos', "
+                  "host-path.mk.io/1-target: 'id:" +
+                  target + "'}}}]"));
+  };
+  CHECK(gaps_with("/srv/old/photos").empty());
+  CHECK(gaps_with("/mnt/hdd/photos") == "deployment a/album: hostPath /srv/photos");
+}
+
+TEST_CASE("a directory differs by node unless its volume names one host") {
+  const auto differs = [](const std::string& key, const std::string& values) {
+    return differs_by_node(
+        Object(parse_yaml("spec: {local: {path: /srv}, nodeAffinity: {required: {nodeSelectorTerms: "
+                          "[{matchExpressions: [{operator: In, key: " +
+                          key + ", values: [" + values + "]}]}]}}}")
+                   .value()));
+  };
+  CHECK(!differs("kubernetes.io/hostname", "one"));
+  CHECK(differs("kubernetes.io/hostname", "one, two"));
+  CHECK(differs("disk", "large"));
+}
+
+TEST_CASE("two of Docker's volumes get different names for their claims") {
+  const Workload workload{
+      "deployment", Object(parse_yaml("metadata: {name: album}").value()),
+      {},           {},
+      {},           {{Place::Kind::kHostPath, "/v/db/_data"}, {Place::Kind::kHostPath, "/v/photos/_data"}}};
+  CHECK(claim_name_for(workload, workload.places[0]) == "album-dbdata");
+  CHECK(claim_name_for(workload, workload.places[1]) == "album-photosdata");
+}
+
 TEST_CASE("a template names the places of a workload that has no pod") {
   CHECK(gaps_of(site_from(album(spec_with("hostPath: {path: /srv//photos/}")))) ==
         "deployment a/album: hostPath /srv/photos");

@@ -229,11 +229,9 @@ class NamespaceRestore {
     using namespace api::places;
     if (std::ranges::count(Site::sources(), resource) == 0) co_return "";
     Site::Lists lists{{resource.resource, {saved}}};
-    const auto is_written = [](const Place& each) {
-      return each.kind == Place::Kind::kHostPath && each.is_written;
-    };
     if (const Site alone(lists);
-        alone.workloads().empty() || std::ranges::none_of(alone.workloads()[0].places, is_written))
+        alone.workloads().empty() ||
+        std::ranges::count(alone.workloads()[0].places, Place::Kind::kHostPath, &Place::kind) == 0)
       co_return "";
     for (const api::Gvr& each :
          {kNamespaces, api::resources::kNodes, api::volume::kClaims, api::volume::kVolumes}) {
@@ -243,8 +241,8 @@ class NamespaceRestore {
     const Site site(std::move(lists));
     const Workload& workload = site.workloads().front();
     for (const Place& place : workload.places) {
-      if (!is_written(place)) continue;
-      if (restore_.target != saved.ns())
+      if (place.kind != Place::Kind::kHostPath) continue;
+      if (place.is_written && restore_.target != saved.ns())
         co_return fmt::format("it would write to the {} of the original; --skip-checks allows that",
                               place.text());
       if (const std::string node = site.stray_node(workload, place); !node.empty() && !place.is_opted_out)
@@ -254,9 +252,12 @@ class NamespaceRestore {
             place.text(), node);
       if (place.is_opted_out || workload.kind == "daemonset") continue;
       const restic::JobItem question{.path = place.name};
-      for (const std::string& node : site.nodes_with(workload, place)) {
+      for (const std::string& node :
+           place.is_written ? site.nodes_with(workload, place) : site.nodes_with_read(place)) {
         const auto found = co_await run_.examine(node, {question});
-        if (found.ok() && !found->front().real_path.empty() && !found->front().has_files)
+        // A directory that pods write to may always have been empty.
+        if (found.ok() && !found->front().real_path.empty() && !found->front().has_files &&
+            !(place.is_written && found->front().is_directory))
           co_return fmt::format(
               "no backup has its {}, and node {} has no files there; --skip-checks allows that", place.text(),
               node);

@@ -64,9 +64,10 @@ class StepWork {
   }
 
   api::Object awaiting_mounts(const api::Object& volume) const {
-    if (item_.mounts.empty()) return volume;
+    if (operation_.spec.type != OperationType::kRestore || !item_.has_source()) return volume;
     api::Draft<corev1::PersistentVolume> out(volume);
-    out.metadata().annotations()[api::places::kAwaitedMounts].set(join(item_.mounts, "\n"));
+    const auto awaited = out.metadata().annotations()[api::places::kAwaitedMounts];
+    item_.mounts.empty() ? awaited.erase() : awaited.set(join(item_.mounts, "\n"));
     return out.finish();
   }
 

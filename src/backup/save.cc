@@ -9,6 +9,7 @@
 #include "mk/base/real_path.h"
 #include "mk/base/strings.h"
 #include "mk/volumes/placement.h"
+#include "mk/volumes/remote_paths.h"
 #include "mk/volumes/scratch.h"
 #include "node_saving.h"
 #include "password.h"
@@ -94,7 +95,8 @@ constexpr std::size_t kRecordedRunsMax = 200;
 // Blocking.
 bool lies_in(const Destination& destination, const std::string& directory) {
   return !directory.empty() && destination.is_directory() &&
-         (real_path(destination.text()) + "/").starts_with(real_path(directory) + "/");
+         api::places::lies_within(volumes::local_real_path(destination.text()),
+                                  volumes::local_real_path(directory));
 }
 
 // The deletion of such a volume's claim would move all backups to the trash.
@@ -141,7 +143,8 @@ std::vector<std::string> find_risks(const instance::Options& options, const Dest
     api::set(entry.volume_object, "kind", "PersistentVolume");
     const std::string path = volumes::directory_of(api::Object(std::move(entry.volume_object)));
     // A mirrored volume has a copy on another machine.
-    if (!path.empty() && destination.shares_disk_with(path)) beside.push_back(entry.subject());
+    if (!path.empty() && !volumes::is_remote_path(path) && destination.shares_disk_with(path))
+      beside.push_back(entry.subject());
     if (entry.error.empty() && lies_in(destination, path))
       out.push_back(fmt::format(
           "{} contains the destination {}, so each backup saves the earlier ones again, and mk keeps "

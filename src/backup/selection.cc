@@ -49,9 +49,20 @@ ClaimNodes nodes_of_claims(const std::vector<api::Object>& pods) {
   return out;
 }
 
-// The nodes besides that of the entry on which pods have used a directory of the volume.
+// The nodes besides that of the entry on which pods have written to a directory of the volume.
 std::vector<std::string> other_holders(const Site& site, const api::Object& volume, const Entry& entry,
                                        std::set<std::string> users) {
+  const auto writes = [&](corev1::Pod pod, std::string_view node) {
+    return pod.spec().node_name() == node && pod.metadata().ns() == entry.ns &&
+           std::ranges::any_of(pod.spec().volumes(), [&](corev1::Volume each) {
+             return claim_of_volume(pod.metadata().name(), each) == entry.claim &&
+                    !each.persistent_volume_claim().read_only();
+           });
+  };
+  std::erase_if(users, [&](const std::string& node) {
+    return node == entry.node ||
+           std::ranges::none_of(site.all("pods"), [&](const api::Object& pod) { return writes(pod, node); });
+  });
   for (const api::Object& node : site.all("nodes"))
     if (api::is_usable_on(volume, node) &&
         api::places::recorded_paths(node).contains(host_directory_of(volume)))
@@ -287,8 +298,9 @@ rt::Task<> annotate_volumes(const Run& run, const Manifest& manifest) {
     // The cause may have the output of a hook, so only the finding gives it.
     const bool is_torn = entry.error.empty() && !entry.inconsistency.empty();
     by_uid[entry.uid][kNotSaved] = is_torn ? "its backup is not consistent; see `mk doctor`" : entry.error;
-    if (entry.error.empty() && !is_torn && !entry.mounts.empty())
-      by_uid[entry.uid][kNotSaved] = "its backup lacks the file system at " + entry.mounts.front();
+    for (const UnsavedPlace& each : manifest.unsaved)
+      if (entry.error.empty() && !is_torn && each.subject == entry.subject())
+        by_uid[entry.uid][kNotSaved] = "its backup lacks " + each.reason;
     if (entry.error.empty()) by_uid[entry.uid][kLastBackup] = entry.time;
   }
   const auto volumes = (co_await run.list(kVolumes)).value_or(std::vector<api::Object>());

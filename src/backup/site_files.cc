@@ -19,6 +19,7 @@
 #include "mk/instance/settings.h"
 #include "mk/pki/sha256.h"
 #include "mk/restic/format.h"
+#include "mk/volumes/remote_paths.h"
 #include "mk/volumes/trash_entry.h"
 
 namespace mk::backup {
@@ -188,7 +189,7 @@ Result<void> collect_site_files(const instance::Options& options, const std::str
       api::JsonObject{{"settings", given_settings(options)}, {"configDirectory", config}};
   MK_TRY(write_file(directory + kSettingsFile, api::to_pretty_json(settings), 0600));
   FileCopy whole;
-  for (const std::string& path : volumes) whole.skipped.insert(real_path(path));
+  for (const std::string& path : volumes) whole.skipped.insert(mk::volumes::local_real_path(path));
   FileCopy bounded{whole.skipped, kConfigFileMax, kConfigBytesMax};
   bounded.skipped.insert({real_path(options.data_dir), real_path(options.write_kubeconfig)});
   for (const std::string& destination : options.backup_destinations)

@@ -255,7 +255,9 @@ rt::Task<Result<void>> doubt_host_paths(const Run& run, Manifest manifest, std::
   for (const auto& [key, value] : api::corev1::Node(node).metadata().annotations()) {
     if (!key.starts_with(kHostPathRecord) || value.starts_with(kLostMachine)) continue;
     if (awaited.contains(recorded_path(value)))
-      change.metadata().annotations()[key].set(fmt::format("{}{}", kRestoredMachine, recorded_path(value)));
+      change.metadata().annotations()[key].set(fmt::format(
+          "{}{}", is_new_machine || value.starts_with(kRestoredMachine) ? kRestoredMachine : kSameMachine,
+          recorded_path(value)));
     else if (is_new_machine)
       change.metadata().annotations()[key].set_null();
   }

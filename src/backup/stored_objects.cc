@@ -40,7 +40,7 @@ api::Json stored_volume(const api::Object& volume) {
   out.set_kind();
   out.metadata().name().set(volume.name());
   out.metadata().uid().set(volume.uid());
-  for (const std::string_view key : {kLocalPathFolder, kLocalPathQuota, volumes::kTrashRetention})
+  for (const std::string_view key : {kLocalPathFolder, kLocalPathQuota, volumes::kTrashRetention, kBackup})
     if (const auto value = volume.find_annotation(key))
       out.metadata().annotations()[key].set(value->substr(0, kStoredPathBytes));
   if (api::places::is_adopted(volume))

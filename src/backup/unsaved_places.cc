@@ -41,14 +41,24 @@ UnsavedPlace describe_gap(const Gap& gap) {
   // A template alone may name any path, so mk offers only a directory that a pod was allowed to use.
   if (nodes.empty() || is_system_path(place->name) || place->name.size() > kPlaceShownMax) return out;
   out.node = *nodes.begin();
-  out.reason += " on node " + out.node;
-  out.command = AdviceStep::on_cluster(
-                    "mk volume adopt {}/{} {} {}",
-                    {workload->object.ns(), claim_name_for(*workload, *place), *nodes.begin(), place->name})
+  out.reason += " on node " + join({nodes.begin(), nodes.end()}, " or ");
+  out.command = AdviceStep::on_cluster("mk volume adopt {}/{} {} {}",
+                                       {workload->object.ns(), claim_name_for(*workload, *place),
+                                        nodes.size() == 1 ? out.node : "NODE", place->name})
                     .command;
   out.condition = "if that namespace may keep the directory. Then put the claim in place of the hostPath";
   out.opt_out = opt_out;
   return out;
+}
+
+// The opt-out of a mount speaks only for the namespace of its volume.
+bool has_other_users(const Site& site, const Entry& entry, const std::string& path) {
+  return std::ranges::any_of(site.workloads(), [&](const Workload& workload) {
+    return workload.object.ns() != entry.ns && std::ranges::any_of(workload.places, [&](const Place& place) {
+             return place.is_written && !place.is_opted_out && lies_within(place.name, path) &&
+                    site.nodes_with(workload, place).contains(entry.node);
+           });
+  });
 }
 
 }  // namespace
@@ -93,8 +103,9 @@ rt::Task<Result<void>> add_unsaved_mounts(const Run& run, Manifest& manifest) {
     const api::Object volume = volume_of(entry),
                       claim = site.find("persistentvolumeclaims", entry.ns, entry.claim);
     std::erase_if(entry.mounts, [&](const std::string& each) {
-      return excepts(claim, each) || excepts(volume, each) ||
-             saved.contains(entry.node + normal_path(volumes::directory_of(volume) + "/" + each));
+      const std::string path = normal_path(volumes::directory_of(volume) + "/" + each);
+      return saved.contains(entry.node + path) ||
+             ((excepts(claim, each) || excepts(volume, each)) && !has_other_users(site, entry, path));
     });
     if (entry.mounts.empty()) continue;
     manifest.unsaved.push_back(

@@ -14,6 +14,7 @@
 #include "mk/base/advice_steps.h"
 #include "mk/base/strings.h"
 #include "mk/volumes/ephemeral.h"
+#include "mk/volumes/placement.h"
 
 namespace mk::cmd {
 namespace {
@@ -58,13 +59,13 @@ bool is_pinned(const NodeContents& contents, const api::Object& volume) {
   return fits_node;
 }
 
-// A hostPath volume without an affinity has its files wherever its pod runs.
+// A volume that is not tied to one node has its files wherever its pod runs.
 bool has_files_of_own_pod(const NodeContents& contents, const api::Object& volume) {
   const auto spec = api::corev1::PersistentVolume(volume).spec();
   if (!api::places::differs_by_node(volume)) return false;
   const auto node = std::ranges::find(contents.nodes, contents.name, &api::Object::name);
   if (node != contents.nodes.end() &&
-      api::places::recorded_paths(*node).contains(api::places::normal_path(spec.host_path().path())))
+      api::places::recorded_paths(*node).contains(api::places::normal_path(volumes::directory_of(volume))))
     return true;
   for (const api::places::Workload& workload : contents.site.workloads())
     for (const api::Object& pod : workload.stand_ins)

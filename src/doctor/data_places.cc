@@ -7,6 +7,7 @@
 #include "advice.h"
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
+#include "mk/base/strings.h"
 
 namespace mk::doctor {
 namespace {
@@ -65,10 +66,10 @@ std::optional<Finding> examine_claim_place(const Site& site, const Workload& wor
   return Finding(
       workload.subject(), "DataOnOneNode",
       fmt::format(
-          "its {} has a hostPath volume without a node affinity, so a pod on another node finds other files",
+          "its {} has a directory that is not tied to one node, so a pod on another node finds other files",
           place.text()),
       inspect(AdviceStep::on_cluster("mk kubectl edit pv {}", {volume.name()}),
-              "add a nodeAffinity for the node that has the files"));
+              "let its nodeAffinity name only the node that has the files"));
 }
 
 }  // namespace
@@ -115,9 +116,10 @@ std::vector<Finding> examine_places(const Cluster& cluster) {
       out.push_back(
           {workload.subject(), "DataOnOneNode",
            fmt::format("its {} is on node {}, but its next pod may start on node {}, without those files",
-                       excerpt(place.text()), *holders.begin(), other),
+                       excerpt(place.text()), join({holders.begin(), holders.end()}, " or "), other),
            decide(AdviceStep::on_cluster("mk volume adopt {}/{} {} {}",
-                                         {workload.object.ns(), claim, *holders.begin(), place.name}),
+                                         {workload.object.ns(), claim,
+                                          holders.size() == 1 ? *holders.begin() : "NODE", place.name}),
                   "if that namespace may keep the directory. Then put the claim in place of the hostPath")});
       break;
     }

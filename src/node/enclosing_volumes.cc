@@ -2,11 +2,11 @@
 
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
-#include "mk/base/real_path.h"
 #include "mk/base/retried_work.h"
 #include "mk/snapshots/snapshots.h"
 #include "mk/volumes/placement.h"
 #include "mk/volumes/plan.h"
+#include "mk/volumes/remote_paths.h"
 
 namespace mk::node {
 namespace {
@@ -14,9 +14,9 @@ namespace {
 // Returns the first of the paths that lies in the directory, or "". It blocks.
 std::string enclosed_path(const std::string& directory, const std::vector<std::string>& paths) {
   if (directory.empty()) return "";
-  const std::string prefix = real_path(directory) + "/";
+  const std::string prefix = volumes::local_real_path(directory) + "/";
   for (const std::string& path : paths)
-    if (path.starts_with('/') && (real_path(path) + "/").starts_with(prefix)) return path;
+    if (path.starts_with('/') && (volumes::local_real_path(path) + "/").starts_with(prefix)) return path;
   return "";
 }
 

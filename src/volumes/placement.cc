@@ -99,7 +99,7 @@ api::Object restored_volume(const api::Object& saved, const api::Object& claim, 
   out.metadata().finalizers().append().set(kLocalPathFinalizer);
   out.metadata().labels()[kLocalPathNode].set(node);
   out.metadata().annotations()[kProvisionedBy].set(kLocalPath);
-  for (const std::string_view key : {kLocalPathFolder, kLocalPathQuota, kTrashRetention})
+  for (const std::string_view key : {kLocalPathFolder, kLocalPathQuota, kTrashRetention, kBackup})
     if (const auto value = saved.find_annotation(key)) out.metadata().annotations()[key].set(*value);
   const std::string name =
       fmt::format("{}_{}_{}", wanted.volume_name(), claim.ns(), claim.name()).substr(0, 255);

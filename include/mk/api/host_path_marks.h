@@ -7,7 +7,11 @@ namespace mk::api::places {
 
 // Ends the key of a path that pods have only read. Such a record counts only after the restore of a site.
 inline constexpr std::string_view kReadSuffix = "-read";
-// In place of MACHINE: the site was restored, and no pod has found the files since.
+// Follows the key of a written path that leads through a link. This record has the path without links.
+inline constexpr std::string_view kTargetSuffix = "-target";
+// In place of MACHINE: the site was restored on the machine that it had, so the path must still exist.
+inline constexpr std::string_view kSameMachine = "same:";
+// In place of MACHINE: the site was restored on a new machine, and no pod has found the files since.
 inline constexpr std::string_view kRestoredMachine = "restored:";
 
 // Annotation of a restored volume: the paths inside it, one on each line, at which file systems were mounted

@@ -34,7 +34,7 @@ bool lies_within(std::string_view path, std::string_view directory);
 bool is_system_path(std::string_view path);
 bool may_hold_data(corev1::HostPathVolumeSource source);
 
-// A hostPath PersistentVolume without a node affinity has other files on each node.
+// A `local` or hostPath PersistentVolume that is not tied to one host name has other files on each node.
 bool differs_by_node(const Object& volume);
 
 // The annotation mk.io/backup of the object is "false".
@@ -95,6 +95,8 @@ class Site {
   const std::vector<Workload>& workloads() const { return workloads_; }
   // The nodes on which this or another workload has written to the hostPath.
   std::set<std::string> nodes_with(const Workload& workload, const Place& place) const;
+  // The nodes on which a pod has found files at a hostPath that it only reads.
+  std::set<std::string> nodes_with_read(const Place& place) const;
   // The volume of a claim, or those in whose directories a hostPath lies on the nodes that have it.
   std::vector<Object> volumes_of(const Workload& workload, const Place& place) const;
   // The nodes on which its next pod may run, if they are Ready and have room.
@@ -117,7 +119,8 @@ class Site {
 
   Lists lists_;
   std::map<std::string, Object, std::less<>> by_name_;
-  std::map<std::string, Object> by_directory_;  // by the node's name, followed by the path
+  std::map<std::string, Object> by_directory_;       // by the node's name, followed by the path
+  std::map<std::string, std::string> link_targets_;  // by the same
   std::multimap<std::string, std::string> nodes_by_path_;
   std::vector<Workload> workloads_;
 };

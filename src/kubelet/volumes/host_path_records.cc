@@ -18,6 +18,7 @@
 #include "mk/pki/certificate.h"
 #include "mk/volumes/disks.h"
 #include "mk/volumes/placement.h"
+#include "volumes/local_directory.h"
 
 namespace mk::kubelet {
 namespace {
@@ -40,6 +41,29 @@ Result<std::string> machine_id_in(const std::string& data_dir) {
   return read_file(file);
 }
 
+// The restore of a volume inside the path has not brought the path's own files back.
+bool has_own_files(const std::string& path, const std::vector<std::string>& volumes) {
+  const auto lies_inside = [&path](const std::string& each) { return api::places::lies_within(each, path); };
+  if (std::ranges::none_of(volumes, lies_inside)) return has_files_at(path);
+  return std::ranges::any_of(names_in(path), [&](const std::string& name) {
+    const std::string entry = path + "/" + name;
+    return name != "lost+found" && !name.starts_with(".mk-") && std::ranges::count(volumes, entry) == 0 &&
+           has_own_files(entry, volumes);
+  });
+}
+
+// The record says that the path had files, and this machine lacks them.
+bool is_lost(const KubeletOptions& options, const std::string& key, const std::string& value,
+             const std::string& own) {
+  const std::string path(recorded_path(value));
+  const bool was_read = key.ends_with(kReadSuffix), is_same = value.starts_with(api::places::kSameMachine);
+  if (is_same && !was_read) return !file_exists(path);  // It may always have been empty.
+  const bool is_in_doubt = was_read ? is_same || value.starts_with(kLostMachine) ||
+                                          value.starts_with(api::places::kRestoredMachine)
+                                    : !value.starts_with(own);
+  return is_in_doubt && !has_own_files(path, find_leftovers(options.data_dir, {}));
+}
+
 // Returns the annotations to write. `holders` has the names of the Nodes with each record. An empty value
 // removes one. Blocking.
 Result<HostPathRecords> settle_host_path(const KubeletOptions& options, const HostPathRecords& records,
@@ -51,11 +75,8 @@ Result<HostPathRecords> settle_host_path(const KubeletOptions& options, const Ho
   for (const auto& [key, value] : records) {
     bytes += key.size() + value.size();
     const std::string path(recorded_path(value));
-    const bool is_in_doubt = key.ends_with(kReadSuffix) ? value.starts_with(kLostMachine) ||
-                                                              value.starts_with(api::places::kRestoredMachine)
-                                                        : !value.starts_with(own);
     // Creating a directory inside the lost one would make that look restored.
-    if (is_in_doubt && api::places::lies_within(place.name, path) && !has_files_at(path))
+    if (api::places::lies_within(place.name, path) && is_lost(options, key, value, own))
       return Error(
           Reason::kNotFound,
           fmt::format("the hostPath {} had data before a restore or on an earlier machine, and is in no "
@@ -67,9 +88,15 @@ Result<HostPathRecords> settle_host_path(const KubeletOptions& options, const Ho
                                       place.is_written ? "" : kReadSuffix);
   const auto present = records.find(key);
   HostPathRecords out;
-  if (!machine.ok() || (!place.is_written && !has_files_at(place.name)) ||
-      (present != records.end() && present->second == own + place.name))
-    return out;
+  if (!machine.ok() || (!place.is_written && !has_files_at(place.name))) return out;
+  if (place.is_written) {
+    const std::string real = real_path(place.name), target = real == place.name ? "" : own + real;
+    const auto known = records.find(key + std::string(api::places::kTargetSuffix));
+    if (known == records.end() ? !target.empty() && bytes <= 2 * kHostPathRecordBytes
+                               : known->second != target)
+      out[key + std::string(api::places::kTargetSuffix)] = target;
+  }
+  if (present != records.end() && present->second == own + place.name) return out;
   if (bytes > kHostPathRecordBytes)
     for (const auto& [other, value] : records)
       if (value.starts_with(own) && !has_files_at(std::string(recorded_path(value)))) {

@@ -138,8 +138,9 @@ rt::Task<Result<void>> set_up_node_storage(PodSite& site, Volume& volume, Volume
   if (!source.persistent.label(kLocalPathNode).empty()) {
     MK_CO_TRY(co_await prepare_local_directory(site.context, source.persistent));
     volume.has_quota = volume_quota_of(source.persistent).has_value();
-  } else if (const auto host = persistent.spec().host_path(); host && api::places::may_hold_data(host)) {
-    // It may be in no backup, and its type may create an empty substitute.
+  } else if (const auto host = persistent.spec().host_path();
+             host ? api::places::may_hold_data(host) : api::places::differs_by_node(source.persistent)) {
+    // It may be in no backup, and the type of a hostPath may create an empty substitute.
     const api::places::Place place{api::places::Place::Kind::kHostPath, api::places::normal_path(path),
                                    !volume.read_only};
     if (path.starts_with('/') && !has_nul(path)) {

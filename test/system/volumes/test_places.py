@@ -295,6 +295,19 @@ class Mounts(BackupCase):
         self.assertNotIn("db", self.back_up(cluster))
         self.assertEqual((state(cluster), data_of(cluster, "db")["state"]), ("Good", "OptedOut"))
 
+    def test_a_link_out_of_a_saved_volume_is_named_and_an_empty_directory_stops_no_restore(self):
+        cluster = self.site(self.directory())
+        app = directory(cluster, "app")
+        (app / "photos").symlink_to(directory(cluster, "hdd"))
+        shell(cluster, f"mk volume adopt default/app {cluster.host.name} {app}")
+        cluster.api.create(DEPLOYMENTS, album({"hostPath": {"path": str(app / "photos")}}))
+        self.ready_pod(cluster, "album")
+        self.assertIn(f"its hostPath {app}/photos", shell(cluster, "mk backup now").stdout)
+        self.assertEqual((state(cluster), data_of(cluster, "album")["state"]), ("Incomplete", "NotSaved"))
+        cluster.api.delete(DEPLOYMENTS + "/album")
+        shell(cluster, "mk backup restore --namespace default --with-objects")
+        self.assertIn("album", [each["metadata"]["name"] for each in cluster.api.get(DEPLOYMENTS)["items"]])
+
     def test_pods_wait_for_one_that_a_restore_could_not_bring_back(self):
         cluster = self.site(self.directory())
         self.run_app(cluster, "db")
