@@ -15,17 +15,37 @@ namespace mk::volumes {
 
 using api::places::lies_within;
 
-DiskEntry entry_above(const std::string& path, const std::string& table) {
+namespace {
+
+template <class Visit>
+void for_each_disk(const std::string& table, Visit visit) {
   std::string text = read_file(table).value_or("") + "\n";
   const std::unique_ptr<FILE, int (*)(FILE*)> stream(::fmemopen(text.data(), text.size(), "r"), std::fclose);
-  DiskEntry out;
   std::array<char, 8192> line{};
   for (mntent entry{}; stream && ::getmntent_r(stream.get(), &entry, line.data(), line.size()) != nullptr;) {
     std::string point = entry.mnt_dir;
     while (point.size() > 1 && point.back() == '/') point.pop_back();
+    visit(point, entry);
+  }
+}
+
+}  // namespace
+
+DiskEntry entry_above(const std::string& path, const std::string& table) {
+  DiskEntry out;
+  for_each_disk(table, [&](const std::string& point, const mntent& entry) {
     if (lies_within(path, point) && point.size() >= out.point.size())
       out = {point, entry.mnt_type, ::hasmntopt(&entry, "nobarrier") != nullptr};
-  }
+  });
+  return out;
+}
+
+std::vector<std::string> points_below(const std::string& path, const std::string& table) {
+  std::vector<std::string> out;
+  for_each_disk(table, [&](const std::string& point, const mntent& entry) {
+    if (point != path && lies_within(point, path) && ::hasmntopt(&entry, "noauto") == nullptr)
+      out.push_back(point);
+  });
   return out;
 }
 

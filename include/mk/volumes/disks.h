@@ -18,6 +18,8 @@ struct DiskEntry {
 };
 // The innermost entry above the path. Mount points are not resolved, because another one may hang.
 DiskEntry entry_above(const std::string& path, const std::string& table);
+// The mount points inside the path, except those with the option noauto.
+std::vector<std::string> points_below(const std::string& path, const std::string& table);
 
 // Fails if the path belongs on a file system that is not mounted: one of /etc/fstab, or the one at
 // `recorded`. `cure` says how to give up the latter.

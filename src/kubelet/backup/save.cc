@@ -103,7 +103,7 @@ rt::Task<Result<void>> open_source(VolumeJob& job, Capture& capture) {
       return opened;
     }
     if (!is_mirrored)
-      MK_TRY(is_static && directory.has_data() ? directory.note_use() : directory.check_disk());
+      MK_TRY(is_static && directory.has_data() ? directory.note_use(false) : directory.check_disk());
     if (!directory.has_data() && (is_new || (may_be_unused && directory.open_directory().ok())))
       return UniqueFd();
     if (is_mirrored ? !file_exists(directory.path()) : !directory.has_data())

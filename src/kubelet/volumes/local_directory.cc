@@ -39,11 +39,14 @@ constexpr const char* kNoDiskMark = "/.mk-no-disk";
 // Where the directory was when the node last found it.
 struct RecordedPlace {
   std::string path, parent, mount_point;  // The parent has no links.
+  bool had_data = false, had_pod = false;
 
   static void fields(auto&& field) {
     field("path", &RecordedPlace::path);
     field("parent", &RecordedPlace::parent);
     field("mountPoint", &RecordedPlace::mount_point);
+    field("hadData", &RecordedPlace::had_data);
+    field("hadPod", &RecordedPlace::had_pod);
   }
 };
 
@@ -127,14 +130,22 @@ std::string LocalDirectory::real_parent() const {
   return real_path(path_.substr(0, path_.rfind('/') + 1));
 }
 
-Result<void> LocalDirectory::record_place() const {
+Result<void> LocalDirectory::record_place(bool is_for_pod, bool is_restored) const {
   RecordedPlace place{path_, real_parent(), volumes::entry_above(real_path(path_), tables_.mounted).point};
   // The disk that has the records cannot be missing.
   if (api::places::lies_within(real_path(agent_directory_), place.mount_point)) place.mount_point.clear();
-  // The PersistentVolume's author may be able to change a link in its path.
-  if (const RecordedPlace before = read_place(agent_directory_, volume_);
-      before.path == path_ && (!is_provisioned_ || !is_named_after(name_, volume_)))
-    place.parent = before.parent;
+  place.had_data = !is_provisioned_ && (is_restored || has_data());
+  place.had_pod = is_for_pod;
+  if (const RecordedPlace before = read_place(agent_directory_, volume_); before.path == path_) {
+    // The PersistentVolume's author may be able to change a link in its path.
+    if (!is_provisioned_ || !is_named_after(name_, volume_)) place.parent = before.parent;
+    if (before.mount_point.size() > place.mount_point.size() &&
+        api::places::lies_within(real_path(path_), before.mount_point) &&
+        !file_exists(before.mount_point + kNoDiskMark))
+      place.mount_point = before.mount_point;
+    place.had_data |= before.had_data;
+    place.had_pod |= before.had_pod;
+  }
   const std::string file = agent_directory_ + kPlaceRecords + volume_,
                     text = api::to_json(api::record::encode(place));
   if (read_file(file).value_or("") == text) return ok();
@@ -144,7 +155,7 @@ Result<void> LocalDirectory::record_place() const {
 
 // A disk that is not in /etc/fstab is known from the volumes that were on it.
 Result<void> LocalDirectory::check_disk() const {
-  std::set<std::string> points{""};
+  std::set<std::string> points{"", read_place(agent_directory_, volume_).mount_point};
   if (names_in(path_).empty())
     for (const std::string& name : names_in(agent_directory_ + kPlaceRecords))
       points.insert(read_place(agent_directory_, name).mount_point);
@@ -155,12 +166,21 @@ Result<void> LocalDirectory::check_disk() const {
   return ok();
 }
 
-Result<void> LocalDirectory::note_use() const {
+// Only pods wait for these. A backup enters no inner disk, and a restore needs it unmounted.
+Result<void> LocalDirectory::check_inner_disks() const {
+  for (const std::string& point : volumes::points_below(real_path(path_), tables_.configured))
+    if (volumes::entry_above(point, tables_.mounted).point != point)
+      MK_TRY(volumes::check_disk_mounted(point, tables_));
+  return ok();
+}
+
+Result<void> LocalDirectory::note_use(bool is_for_pod) const {
   MK_TRY(check_disk());
+  if (is_for_pod) MK_TRY(check_inner_disks());
   LocalDirectory own = *this;
   if (path_.size() > 1 && path_.ends_with('/')) own.path_.pop_back();
   const std::lock_guard lock(local_directory_mutex);
-  (void)own.record_place();  // A full disk stops neither a pod nor a backup.
+  (void)own.record_place(is_for_pod);  // A full disk stops neither a pod nor a backup.
   return ok();
 }
 
@@ -257,6 +277,7 @@ Result<void> LocalDirectory::blame_quota(Result<void> result) const {
 }
 
 Result<void> LocalDirectory::make() const {
+  MK_TRY(check_inner_disks());
   (void)enroll();  // A full disk stops no pod, and the record is not needed yet.
   const std::lock_guard lock(local_directory_mutex);
   MK_TRY(create());

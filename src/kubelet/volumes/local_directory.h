@@ -52,7 +52,7 @@ class LocalDirectory {
   // Fails if the directory belongs on a disk that is not mounted.
   Result<void> check_disk() const;
   // For a volume that mk has not provisioned: checks its disk, and records that and where its path leads.
-  Result<void> note_use() const;
+  Result<void> note_use(bool is_for_pod = true) const;
   Result<UniqueFd> open_parent(bool create) const;
   Result<UniqueFd> open_directory() const;
   // Opens the parent, and checks that its file system can take a restored directory.
@@ -79,7 +79,8 @@ class LocalDirectory {
   Result<void> blame_quota(Result<void> result) const;
   bool is_removable() const;
   std::string real_parent() const;
-  Result<void> record_place() const;
+  Result<void> record_place(bool is_for_pod = false, bool is_restored = false) const;
+  Result<void> check_inner_disks() const;
   std::string trash_base() const;
 
   volumes::Trash trash_;

@@ -322,3 +322,29 @@ TEST_CASE("an adopted directory stays as it is, and no link takes its place") {
   CHECK_FALSE(volume.make().ok());
   CHECK_FALSE(volume.open_directory().ok());
 }
+
+TEST_CASE("files below the mount point do not hide that a volume's disk is missing") {
+  const Disks disks;
+  const std::string point = real_path(disks.second);
+  const auto volume = disks.volume("v", point);
+  REQUIRE(write_file(point + "/old-copy", "").ok());
+  REQUIRE(write_file(disks.tables.mounted, "/dev/b " + point + " ext4 rw 0 0\n").ok());
+  REQUIRE(volume.note_use().ok());
+  REQUIRE(write_file(disks.tables.mounted, "").ok());
+  REQUIRE(volume.enroll().ok());
+  CHECK_THAT(volume.note_use().error().message(), Catch::Contains(point + "/.mk-no-disk"));
+  REQUIRE(write_file(point + "/.mk-no-disk", "").ok());
+  CHECK(volume.note_use().ok());
+}
+
+TEST_CASE("pods wait for a disk of fstab inside their volume, and backups do not") {
+  const Disks disks;
+  const std::string path = real_path(disks.second), line = "/dev/b " + path + "/disk ext4 nofail 0 0\n";
+  const auto volume = disks.volume("v", path);
+  REQUIRE(write_file(disks.tables.configured, line + "/dev/c " + path + "/dvd udf noauto 0 0\n").ok());
+  CHECK_THAT(volume.make().error().message(), Catch::Contains("not mounted at " + path + "/disk"));
+  CHECK_FALSE(volume.note_use().ok());
+  CHECK(volume.note_use(false).ok());
+  REQUIRE(write_file(disks.tables.mounted, line).ok());
+  CHECK(volume.note_use().ok());
+}
