@@ -16,6 +16,7 @@
 #include "mk/host/fs.h"
 #include "mk/host/walk_tree.h"
 #include "mk/volumes/choice.h"
+#include "mk/volumes/operation.h"
 #include "volumes/local_directory.h"
 
 // Restores volumes and images. A volume is downloaded beside its directory, and then takes its place by a
@@ -175,10 +176,20 @@ struct Download {
   Result<bool> is_needed(const api::Object& volume) const {
     using namespace api::volume;
     const std::string& path = directory.path();
-    if (hold.mode != HoldMode::kIfMissing || directory.is_missing() ||
+    if (hold.mode != HoldMode::kIfMissing ||
         read_file(scratch.path_of(kDownload, item.volume) + kDownloadedMark).value_or("") ==
             download_mark(item.snapshot + item.trash_entry + hold.uid, path))
       return true;
+    if (directory.is_missing()) {
+      const auto inner = directory.inner_places();
+      if (inner.empty()) return true;
+      return Error(
+          Reason::kConflict,
+          fmt::format(
+              "{} has no files of its own, and cannot be restored around the mount or volume {}; "
+              "unmount that or move it away until the restore has ended. `{}` keeps the directory as it is",
+              path, *inner.begin(), volumes::cancel_command(hold.operation)));
+    }
     volumes::FoundFiles found{
         "", !volume.label(kLocalPathNode).empty() && path.find(item.volume) != std::string::npos,
         directory.is_recorded()};

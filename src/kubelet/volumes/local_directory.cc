@@ -65,6 +65,23 @@ bool is_named_after(std::string_view directory, std::string_view volume) {
 // Two pods that start at once must agree on which created a directory, and on its project ID.
 std::mutex local_directory_mutex;
 
+// Directories are no data, because mount points and other volumes need them. A tree that cannot be read
+// counts as data.
+bool has_own_files(const std::string& path, const std::set<std::string>& foreign) {
+  namespace fs = std::filesystem;
+  std::error_code failed;
+  for (fs::recursive_directory_iterator each(c_string(path), failed), end; !failed && each != end;
+       each.increment(failed)) {
+    const std::string entry = each->path();
+    if (foreign.contains(entry) || entry.ends_with(kNoDiskMark) ||
+        each->path().filename() == volumes::kTrashDirectory || volumes::Scratch::recognize(entry))
+      each.disable_recursion_pending();
+    else if (!fs::is_directory(each->symlink_status(failed)))
+      return true;
+  }
+  return failed && failed != std::errc::no_such_file_or_directory;
+}
+
 Error missing_directory(const std::string& path) {
   return Error(
       Reason::kNotFound,
@@ -341,10 +358,22 @@ bool LocalDirectory::has_data() const {
   return std::ranges::any_of(names_in(path_), [](const std::string& name) { return name != "lost+found"; });
 }
 
+std::set<std::string> LocalDirectory::inner_places() const {
+  const std::string real = real_path(path_);
+  const auto mounts = volumes::points_below(real, tables_.mounted);
+  std::set<std::string> out(mounts.begin(), mounts.end());
+  for (const std::string& name : names_in(agent_directory_ + kPlaceRecords)) {
+    const RecordedPlace place = read_place(agent_directory_, name);
+    if (name == volume_ || place.path.empty() || !api::places::lies_within(place.parent, real)) continue;
+    if (std::string inner = place.parent + place.path.substr(place.path.rfind('/'));
+        !out.contains(inner) && has_own_files(inner, out))
+      out.insert(std::move(inner));
+  }
+  return out;
+}
+
 bool LocalDirectory::is_missing() const {
-  std::error_code failed;
-  return !has_data() ||
-         (state() != State::kOwned && std::filesystem::is_empty(c_string(path_), failed) && !failed);
+  return !has_data() || (state() != State::kOwned && !has_own_files(real_path(path_), inner_places()));
 }
 
 Result<UniqueFd> LocalDirectory::prepare_replacement() const {
@@ -400,6 +429,8 @@ Result<void> LocalDirectory::replace_with(const std::string& other) const {
     MK_TRY(record_place());
     MK_TRY(record(is_adopted_ ? State::kAdopted : State::kOwned));
   }
+  if (!is_provisioned_)
+    MK_TRY(record_place(false, true));  // An outer volume must not take these files for its own.
   // A rename replaces only an empty directory.
   const auto move_in = [&](const std::string& path) {
     const auto name = path.rfind('/') + 1;

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -46,9 +47,11 @@ class LocalDirectory {
   // The directory exists. One that mk has not provisioned must also have an entry, because an operator
   // creates it.
   bool has_data() const;
-  // Whether a restore of missing data has work. An empty directory counts only if mk created it for this
-  // volume.
+  // Whether a restore of missing data has work. A tree without files of its own counts as data only if mk
+  // created it for this volume.
   bool is_missing() const;
+  // The mount points inside the directory, and the directories of other volumes there that have files.
+  std::set<std::string> inner_places() const;
   // Fails if the directory belongs on a disk that is not mounted.
   Result<void> check_disk() const;
   // For a volume that mk has not provisioned: checks its disk, and records that and where its path leads.

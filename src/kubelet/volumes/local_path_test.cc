@@ -348,3 +348,19 @@ TEST_CASE("pods wait for a disk of fstab inside their volume, and backups do not
   REQUIRE(write_file(disks.tables.mounted, line).ok());
   CHECK(volume.note_use().ok());
 }
+
+TEST_CASE("directories, inner mounts and inner volumes are not the data of a volume") {
+  const Disks disks;
+  const std::string path = real_path(disks.second);
+  const auto volume = disks.volume("v", path);
+  for (const char* name : {"/thumbs/small", "/disk", "/films"}) REQUIRE(make_dirs(path + name).ok());
+  REQUIRE(disks.volume("inner", path + "/films").note_use().ok());
+  CHECK(volume.is_missing());
+  CHECK(volume.inner_places().empty());
+  REQUIRE(write_file(disks.tables.mounted, "/dev/b " + path + "/disk ext4 rw 0 0\n").ok());
+  for (const char* name : {"/disk/one", "/films/one"}) REQUIRE(write_file(path + name, "").ok());
+  CHECK(volume.is_missing());
+  CHECK(volume.inner_places() == std::set{path + "/disk", path + "/films"});
+  REQUIRE(write_file(path + "/thumbs/small/one", "").ok());
+  CHECK_FALSE(volume.is_missing());
+}
