@@ -8,7 +8,9 @@
 #include "mk/api/mirror.h"
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
+#include "mk/volumes/placement.h"
 #include "volumes/local_directory.h"
+#include "volumes/local_path.h"
 
 namespace mk::kubelet {
 
@@ -73,7 +75,8 @@ bool VolumeJob::is_own(const api::Object& volume) const {
 }
 
 rt::Task<Result<void>> VolumeJob::hold(api::Object volume) {
-  if (!api::mirror::record_of(volume) || !context.options.open_mirrored) co_return ok();
+  if (!api::mirror::record_of(volume)) co_return co_await probe_path(context, volumes::directory_of(volume));
+  if (!context.options.open_mirrored) co_return ok();
   std::shared_ptr<void> held;
   MK_CO_TRY(co_await context.options.open_mirrored(volume, held));
   holds.push_back(std::move(held));

@@ -39,7 +39,8 @@ struct VolumeJob {
   rt::Task<Result<api::Object>> volume(std::string name) const;
   // This node has its data. A mirrored volume that is not in use belongs to both of its nodes.
   bool is_own(const api::Object& volume) const;
-  // Keeps a mirrored volume mounted until the job ends. Other volumes need nothing.
+  // Keeps a mirrored volume mounted until the job ends. Any other must answer, because a step that hangs
+  // stops all later jobs.
   rt::Task<Result<void>> hold(api::Object volume);
   // The pods that have mounted the volume.
   std::vector<api::Object> users(const api::Object& volume) const;

@@ -13,6 +13,7 @@
 #include "mk/volumes/placement.h"
 #include "volumes/host_path_records.h"
 #include "volumes/local_directory.h"
+#include "volumes/local_path.h"
 
 namespace mk::kubelet {
 namespace {
@@ -52,6 +53,7 @@ std::vector<std::string> mounts_in(const LocalDirectory& directory) {
 rt::Task<Result<void>> examine_item(VolumeJob& job, restic::JobItem item, restic::Outcome& outcome) {
   const KubeletOptions& options = job.context.options;
   if (!item.path.empty()) {
+    MK_CO_TRY(co_await probe_path(job.context, item.path));
     outcome = co_await job.context.pool.run([options, item] { return describe_path(options, item); });
     co_return ok();
   }

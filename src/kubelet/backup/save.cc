@@ -111,8 +111,7 @@ rt::Task<Result<void>> open_source(VolumeJob& job, Capture& capture) {
     return directory.open_directory();
   };
   // A file server may hang. That must not happen in a step, for which all later jobs would wait.
-  MK_CO_ASSIGN(UniqueFd source,
-               co_await (capture.mount.empty() ? job.step(open) : job.context.pool.run(open)));
+  MK_CO_ASSIGN(UniqueFd source, co_await job.context.pool.run(open));
   if (source) capture.source = std::make_shared<UniqueFd>(std::move(source));
   co_return ok();
 }

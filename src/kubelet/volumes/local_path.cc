@@ -1,11 +1,15 @@
 #include "volumes/local_path.h"
 
+#include <fcntl.h>
 #include <fmt/core.h>
+#include <sys/statfs.h>
 
 #include <algorithm>
+#include <mutex>
 #include <tuple>
 
 #include "context/events.h"
+#include "mk/api/places.h"
 #include "mk/api/resource.h"
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
@@ -13,6 +17,7 @@
 #include "mk/base/real_path.h"
 #include "mk/base/retried_work.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/volumes/placement.h"
 #include "view/owned.h"
 #include "volumes/local_directory.h"
@@ -65,7 +70,37 @@ bool is_own_path(const LocalDirectory& directory, const api::Object& volume, con
          (path.substr(slash + 1).starts_with(volume.name()) && directory.has_data());
 }
 
+constexpr auto kProbeLimit = std::chrono::seconds(10);  // A disk may have to spin up.
+
+// The start of the open probe of a path, which lasts as long as someone holds the result.
+std::shared_ptr<rt::MonoTime> join_probe(const std::string& path, rt::MonoTime now) {
+  static std::mutex mutex;
+  static std::map<std::string, std::weak_ptr<rt::MonoTime>> open;
+  const std::lock_guard lock(mutex);
+  std::erase_if(open, [](const auto& each) { return each.second.expired(); });
+  auto out = open[path].lock();
+  if (!out) open[path] = out = std::make_shared<rt::MonoTime>(now);
+  return out;
+}
+
 }  // namespace
+
+rt::Task<Result<void>> probe_path(Context& context, std::string path) {
+  const auto begun = join_probe(path, context.clock.mono());
+  // No cache answers statfs for a file server. The caller's own work reports any error.
+  auto ask = [path, begun] {
+    const UniqueFd opened(sys::open(path, O_PATH | O_CLOEXEC));
+    struct statfs disk = {};
+    return opened && ::fstatfs(opened.get(), &disk) == 0;
+  };
+  if (context.clock.mono() - *begun < kProbeLimit) {
+    const auto answer =
+        co_await rt::with_timeout(context.clock, kProbeLimit, context.pool.run(std::move(ask)));
+    if (answer.has_value()) co_return ok();
+  }
+  co_return Error(Reason::kServiceUnavailable,
+                  fmt::format("the file system of {} does not answer; check its disk or its server", path));
+}
 
 rt::Task<Result<void>> prepare_local_directory(Context& context, api::Object volume) {
   if (auto allowed = check_not_withheld(volume, context.options.node_name); !allowed.ok()) {
@@ -123,6 +158,11 @@ rt::Task<> LocalPaths::run() {
         errors.push_back(fmt::format("{} {}: {}", step, name, done.error().message()));
     };
     for (const auto& volume : volumes_.all()) {
+      if (api::places::is_adopted(volume) || !volume.annotation(kLocalPathFolder).empty()) {
+        const auto answers = co_await probe_path(context_, volumes::directory_of(volume));
+        check(answers, "reach", volume.name());
+        if (!answers.ok()) continue;
+      }
       if (to_be_removed(volume)) {
         check(co_await remove(volume), "remove", volume.name());
         continue;

@@ -39,6 +39,10 @@ class LocalPaths {
   bool awaits_operator_ = false;  // a directory is missing or left over, which no event would tell the end of
 };
 
+// Fails if the path's file system does not answer in time. While that question is open, later calls fail at
+// once, so a silent server holds one thread for each path.
+rt::Task<Result<void>> probe_path(Context& context, std::string path);
+
 // Makes the volume's directory ready for a pod. A new directory is on record in the API before the pod can
 // write.
 rt::Task<Result<void>> prepare_local_directory(Context& context, api::Object volume);
