@@ -148,12 +148,13 @@ struct Sampling {
 
   // Returns the defect, or "". An error means that no sample could be taken.
   Result<std::string> run() const {
-    MK_ASSIGN(const UniqueFd parent, directory.open_parent(false));
+    MK_ASSIGN(UniqueFd beside, directory.open_parent(false));
+    const UniqueFd parent = scratch.staging_parent(std::move(beside));
     MK_ASSIGN(const UniqueFd volume, directory.open_directory());
     MK_ASSIGN(const Sample sample, choose_sample(program, item.snapshot));
     if (sample.files.empty()) return std::string();
     const Error no_room(Reason::kServiceUnavailable, "its disk has no room for a sample");
-    DiskGrant room(directory.path(), Reserve::kTrash, "a sample");
+    DiskGrant room(real_path(descriptor_path(parent.get())), Reserve::kTrash, "a sample");
     MK_TRY(room.request(sample.bytes));
     MK_ASSIGN(const volumes::Scratch place,
               scratch.create(BackupScratch::Kind::kStaging, item.volume, parent.get()));

@@ -85,6 +85,16 @@ std::vector<CaptureGroup> group_by_pods(const VolumeJob& job, std::vector<Captur
   return groups;
 }
 
+Result<void> check_saveable_type(const std::string& path) {
+  struct stat info {};
+  if (sys::lstat(path, &info) != 0 || S_ISDIR(info.st_mode)) return ok();
+  const char* why = S_ISLNK(info.st_mode)
+                        ? "is a link, which a backup does not follow; give the volume the real path"
+                        : "is no directory, and mk saves no file or device; use a directory";
+  return Error(Reason::kInvalid,
+               fmt::format("its path {} {}, or opt it out with {}=false", path, why, api::volume::kBackup));
+}
+
 // A volume that no pod has used yet gets no source.
 rt::Task<Result<void>> open_source(VolumeJob& job, Capture& capture) {
   const api::Object& volume = capture.volume;
@@ -102,11 +112,13 @@ rt::Task<Result<void>> open_source(VolumeJob& job, Capture& capture) {
       if (!is_mounted_at(mount)) return Error(Reason::kNotFound, "it is not mounted at " + mount);
       return opened;
     }
+    if (!is_mirrored && is_static) MK_TRY(check_saveable_type(directory.path()));
     if (!is_mirrored)
       MK_TRY(is_static && directory.has_data() ? directory.note_use(false) : directory.check_disk());
-    if (!directory.has_data() && (is_new || (may_be_unused && directory.open_directory().ok())))
+    if (!directory.has_data() &&
+        (is_new || (may_be_unused && (directory.awaits_creation() || directory.open_directory().ok()))))
       return UniqueFd();
-    if (is_mirrored ? !file_exists(directory.path()) : !directory.has_data())
+    if (is_mirrored ? !file_exists(directory.path()) : !directory.has_data() && !directory.is_drained())
       return Error(Reason::kNotFound, "its directory " + directory.path() + " is missing or empty");
     return directory.open_directory();
   };
@@ -122,8 +134,8 @@ rt::Task<Result<std::shared_ptr<StagedCopy>>> begin_copy(VolumeJob& job, const C
                    name = capture.item.volume, is_unused, is_mounted = !capture.mount.empty(),
                    source = capture.source, scratch = job.scratch,
                    control = job.control.get()]() -> Result<std::shared_ptr<StagedCopy>> {
-    MK_ASSIGN(const UniqueFd parent, is_mounted ? UniqueFd(sys::open(scratch.root(), O_PATH | O_CLOEXEC))
-                                                : directory.open_parent(false));
+    MK_ASSIGN(UniqueFd parent, is_mounted ? UniqueFd() : directory.open_parent(false));
+    parent = scratch.staging_parent(std::move(parent));
     MK_ASSIGN(volumes::Scratch staging, scratch.create(BackupScratch::Kind::kStaging, name, parent.get()));
     auto copy =
         std::make_shared<StagedCopy>(UniqueFd(::fcntl(source->get(), F_DUPFD_CLOEXEC, 0)), std::move(staging),

@@ -1,6 +1,8 @@
 #include "backup/scratch.h"
 
+#include <fcntl.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 
 #include "mk/base/files.h"
 #include "mk/base/real_path.h"
@@ -10,6 +12,12 @@
 #include "names/kubelet.h"
 
 namespace mk::kubelet {
+
+UniqueFd BackupScratch::staging_parent(UniqueFd beside) const {
+  struct statvfs disk = {};
+  if (beside && (::fstatvfs(beside.get(), &disk) != 0 || (disk.f_flag & ST_RDONLY) == 0)) return beside;
+  return UniqueFd(sys::open(root(), O_PATH | O_CLOEXEC));
+}
 
 Result<volumes::Scratch> BackupScratch::create(Kind kind, const std::string& volume, int parent) const {
   const std::string base = real_path(descriptor_path(parent));

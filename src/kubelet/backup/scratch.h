@@ -3,6 +3,7 @@
 #include <string>
 #include <vector>
 
+#include "mk/base/unique_fd.h"
 #include "mk/volumes/scratch.h"
 
 namespace mk::kubelet {
@@ -24,6 +25,8 @@ class BackupScratch {
   Result<void> remove_owed_hook(const std::string& pod) const { return root_.remove(kHooks + ("/" + pod)); }
   Result<void> remove_restored_images() const { return root_.remove(kImages); }
 
+  // `beside`, or the root if that is closed or on a read-only disk.
+  UniqueFd staging_parent(UniqueFd beside) const;
   // Creates the directory in `parent` unless it is on record.
   Result<volumes::Scratch> create(Kind kind, const std::string& volume, int parent) const;
   std::string path_of(Kind kind, const std::string& volume) const;  // "": there is none

@@ -358,6 +358,17 @@ bool LocalDirectory::has_data() const {
   return std::ranges::any_of(names_in(path_), [](const std::string& name) { return name != "lost+found"; });
 }
 
+bool LocalDirectory::is_drained() const {
+  const RecordedPlace place = read_place(agent_directory_, volume_);
+  return place.path == path_ && place.had_data && place.had_pod && open_directory().ok();
+}
+
+bool LocalDirectory::awaits_creation() const {
+  const api::Object volume(object_);
+  return corev1::PersistentVolume(volume).spec().host_path().type().text() == "DirectoryOrCreate" &&
+         !file_exists(path_) && !read_place(agent_directory_, volume_).had_pod;
+}
+
 std::set<std::string> LocalDirectory::inner_places() const {
   const std::string real = real_path(path_);
   const auto mounts = volumes::points_below(real, tables_.mounted);

@@ -47,6 +47,10 @@ class LocalDirectory {
   // The directory exists. One that mk has not provisioned must also have an entry, because an operator
   // creates it.
   bool has_data() const;
+  // For an empty directory that mk has not provisioned: it has had data and a pod on this machine.
+  bool is_drained() const;
+  // Its first pod will create it.
+  bool awaits_creation() const;
   // Whether a restore of missing data has work. A tree without files of its own counts as data only if mk
   // created it for this volume.
   bool is_missing() const;

@@ -364,3 +364,14 @@ TEST_CASE("directories, inner mounts and inner volumes are not the data of a vol
   REQUIRE(write_file(path + "/thumbs/small/one", "").ok());
   CHECK_FALSE(volume.is_missing());
 }
+
+TEST_CASE("an empty directory is drained only if it has had data and a pod on this machine") {
+  const Disks disks;
+  const auto volume = disks.volume("v", disks.second);
+  const bool had_data = GENERATE(false, true), had_pod = GENERATE(false, true);
+  if (had_data) REQUIRE(write_file(disks.second + "/scan", "").ok());
+  REQUIRE(volume.note_use(had_pod).ok());
+  REQUIRE(remove_tree(disks.second + "/scan").ok());
+  REQUIRE(volume.note_use(false).ok());
+  CHECK(volume.is_drained() == (had_data && had_pod));
+}
