@@ -2,7 +2,7 @@
 
 #include <fcntl.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
+#include <unistd.h>
 
 #include "mk/base/files.h"
 #include "mk/base/real_path.h"
@@ -14,8 +14,7 @@
 namespace mk::kubelet {
 
 UniqueFd BackupScratch::staging_parent(UniqueFd beside) const {
-  struct statvfs disk = {};
-  if (beside && (::fstatvfs(beside.get(), &disk) != 0 || (disk.f_flag & ST_RDONLY) == 0)) return beside;
+  if (beside && (sys::access(descriptor_path(beside.get()), W_OK) == 0 || errno != EROFS)) return beside;
   return UniqueFd(sys::open(root(), O_PATH | O_CLOEXEC));
 }
 

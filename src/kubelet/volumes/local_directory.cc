@@ -76,7 +76,7 @@ bool has_own_files(const std::string& path, const std::set<std::string>& foreign
     if (foreign.contains(entry) || entry.ends_with(kNoDiskMark) ||
         each->path().filename() == volumes::kTrashDirectory || volumes::Scratch::recognize(entry))
       each.disable_recursion_pending();
-    else if (!fs::is_directory(each->symlink_status(failed)))
+    else if (each->symlink_status(failed).type() != fs::file_type::directory)
       return true;
   }
   return failed && failed != std::errc::no_such_file_or_directory;
