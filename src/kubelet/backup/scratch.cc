@@ -1,6 +1,8 @@
 #include "backup/scratch.h"
 
+#include <fcntl.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "mk/base/files.h"
 #include "mk/base/real_path.h"
@@ -10,6 +12,11 @@
 #include "names/kubelet.h"
 
 namespace mk::kubelet {
+
+UniqueFd BackupScratch::staging_parent(UniqueFd beside) const {
+  if (beside && (sys::access(descriptor_path(beside.get()), W_OK) == 0 || errno != EROFS)) return beside;
+  return UniqueFd(sys::open(root(), O_PATH | O_CLOEXEC));
+}
 
 Result<volumes::Scratch> BackupScratch::create(Kind kind, const std::string& volume, int parent) const {
   const std::string base = real_path(descriptor_path(parent));

@@ -39,11 +39,14 @@ constexpr const char* kNoDiskMark = "/.mk-no-disk";
 // Where the directory was when the node last found it.
 struct RecordedPlace {
   std::string path, parent, mount_point;  // The parent has no links.
+  bool had_data = false, had_pod = false;
 
   static void fields(auto&& field) {
     field("path", &RecordedPlace::path);
     field("parent", &RecordedPlace::parent);
     field("mountPoint", &RecordedPlace::mount_point);
+    field("hadData", &RecordedPlace::had_data);
+    field("hadPod", &RecordedPlace::had_pod);
   }
 };
 
@@ -61,6 +64,23 @@ bool is_named_after(std::string_view directory, std::string_view volume) {
 
 // Two pods that start at once must agree on which created a directory, and on its project ID.
 std::mutex local_directory_mutex;
+
+// Directories are no data, because mount points and other volumes need them. A tree that cannot be read
+// counts as data.
+bool has_own_files(const std::string& path, const std::set<std::string>& foreign) {
+  namespace fs = std::filesystem;
+  std::error_code failed;
+  for (fs::recursive_directory_iterator each(c_string(path), failed), end; !failed && each != end;
+       each.increment(failed)) {
+    const std::string entry = each->path();
+    if (foreign.contains(entry) || entry.ends_with(kNoDiskMark) ||
+        each->path().filename() == volumes::kTrashDirectory || volumes::Scratch::recognize(entry))
+      each.disable_recursion_pending();
+    else if (each->symlink_status(failed).type() != fs::file_type::directory)
+      return true;
+  }
+  return failed && failed != std::errc::no_such_file_or_directory;
+}
 
 Error missing_directory(const std::string& path) {
   return Error(
@@ -127,14 +147,22 @@ std::string LocalDirectory::real_parent() const {
   return real_path(path_.substr(0, path_.rfind('/') + 1));
 }
 
-Result<void> LocalDirectory::record_place() const {
+Result<void> LocalDirectory::record_place(bool is_for_pod, bool is_restored) const {
   RecordedPlace place{path_, real_parent(), volumes::entry_above(real_path(path_), tables_.mounted).point};
   // The disk that has the records cannot be missing.
   if (api::places::lies_within(real_path(agent_directory_), place.mount_point)) place.mount_point.clear();
-  // The PersistentVolume's author may be able to change a link in its path.
-  if (const RecordedPlace before = read_place(agent_directory_, volume_);
-      before.path == path_ && (!is_provisioned_ || !is_named_after(name_, volume_)))
-    place.parent = before.parent;
+  place.had_data = !is_provisioned_ && (is_restored || has_data());
+  place.had_pod = is_for_pod;
+  if (const RecordedPlace before = read_place(agent_directory_, volume_); before.path == path_) {
+    // The PersistentVolume's author may be able to change a link in its path.
+    if (!is_provisioned_ || !is_named_after(name_, volume_)) place.parent = before.parent;
+    if (before.mount_point.size() > place.mount_point.size() &&
+        api::places::lies_within(real_path(path_), before.mount_point) &&
+        !file_exists(before.mount_point + kNoDiskMark))
+      place.mount_point = before.mount_point;
+    place.had_data |= before.had_data;
+    place.had_pod |= before.had_pod;
+  }
   const std::string file = agent_directory_ + kPlaceRecords + volume_,
                     text = api::to_json(api::record::encode(place));
   if (read_file(file).value_or("") == text) return ok();
@@ -144,7 +172,7 @@ Result<void> LocalDirectory::record_place() const {
 
 // A disk that is not in /etc/fstab is known from the volumes that were on it.
 Result<void> LocalDirectory::check_disk() const {
-  std::set<std::string> points{""};
+  std::set<std::string> points{"", read_place(agent_directory_, volume_).mount_point};
   if (names_in(path_).empty())
     for (const std::string& name : names_in(agent_directory_ + kPlaceRecords))
       points.insert(read_place(agent_directory_, name).mount_point);
@@ -155,12 +183,21 @@ Result<void> LocalDirectory::check_disk() const {
   return ok();
 }
 
-Result<void> LocalDirectory::note_use() const {
+// Only pods wait for these. A backup enters no inner disk, and a restore needs it unmounted.
+Result<void> LocalDirectory::check_inner_disks() const {
+  for (const std::string& point : volumes::points_below(real_path(path_), tables_.configured))
+    if (volumes::entry_above(point, tables_.mounted).point != point)
+      MK_TRY(volumes::check_disk_mounted(point, tables_));
+  return ok();
+}
+
+Result<void> LocalDirectory::note_use(bool is_for_pod) const {
   MK_TRY(check_disk());
+  if (is_for_pod) MK_TRY(check_inner_disks());
   LocalDirectory own = *this;
   if (path_.size() > 1 && path_.ends_with('/')) own.path_.pop_back();
   const std::lock_guard lock(local_directory_mutex);
-  (void)own.record_place();  // A full disk stops neither a pod nor a backup.
+  (void)own.record_place(is_for_pod);  // A full disk stops neither a pod nor a backup.
   return ok();
 }
 
@@ -257,6 +294,7 @@ Result<void> LocalDirectory::blame_quota(Result<void> result) const {
 }
 
 Result<void> LocalDirectory::make() const {
+  MK_TRY(check_inner_disks());
   (void)enroll();  // A full disk stops no pod, and the record is not needed yet.
   const std::lock_guard lock(local_directory_mutex);
   MK_TRY(create());
@@ -320,10 +358,33 @@ bool LocalDirectory::has_data() const {
   return std::ranges::any_of(names_in(path_), [](const std::string& name) { return name != "lost+found"; });
 }
 
+bool LocalDirectory::is_drained() const {
+  const RecordedPlace place = read_place(agent_directory_, volume_);
+  return place.path == path_ && place.had_data && place.had_pod && open_directory().ok();
+}
+
+bool LocalDirectory::awaits_creation() const {
+  const api::Object volume(object_);
+  return corev1::PersistentVolume(volume).spec().host_path().type().text() == "DirectoryOrCreate" &&
+         !file_exists(path_) && !read_place(agent_directory_, volume_).had_pod;
+}
+
+std::set<std::string> LocalDirectory::inner_places() const {
+  const std::string real = real_path(path_);
+  const auto mounts = volumes::points_below(real, tables_.mounted);
+  std::set<std::string> out(mounts.begin(), mounts.end());
+  for (const std::string& name : names_in(agent_directory_ + kPlaceRecords)) {
+    const RecordedPlace place = read_place(agent_directory_, name);
+    if (name == volume_ || place.path.empty() || !api::places::lies_within(place.parent, real)) continue;
+    if (std::string inner = place.parent + place.path.substr(place.path.rfind('/'));
+        !out.contains(inner) && has_own_files(inner, out))
+      out.insert(std::move(inner));
+  }
+  return out;
+}
+
 bool LocalDirectory::is_missing() const {
-  std::error_code failed;
-  return !has_data() ||
-         (state() != State::kOwned && std::filesystem::is_empty(c_string(path_), failed) && !failed);
+  return !has_data() || (state() != State::kOwned && !has_own_files(real_path(path_), inner_places()));
 }
 
 Result<UniqueFd> LocalDirectory::prepare_replacement() const {
@@ -379,6 +440,8 @@ Result<void> LocalDirectory::replace_with(const std::string& other) const {
     MK_TRY(record_place());
     MK_TRY(record(is_adopted_ ? State::kAdopted : State::kOwned));
   }
+  if (!is_provisioned_)
+    MK_TRY(record_place(false, true));  // An outer volume must not take these files for its own.
   // A rename replaces only an empty directory.
   const auto move_in = [&](const std::string& path) {
     const auto name = path.rfind('/') + 1;

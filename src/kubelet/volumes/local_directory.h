@@ -1,6 +1,7 @@
 #pragma once
 
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -46,13 +47,19 @@ class LocalDirectory {
   // The directory exists. One that mk has not provisioned must also have an entry, because an operator
   // creates it.
   bool has_data() const;
-  // Whether a restore of missing data has work. An empty directory counts only if mk created it for this
-  // volume.
+  // For an empty directory that mk has not provisioned: it has had data and a pod on this machine.
+  bool is_drained() const;
+  // Its first pod will create it.
+  bool awaits_creation() const;
+  // Whether a restore of missing data has work. A tree without files of its own counts as data only if mk
+  // created it for this volume.
   bool is_missing() const;
+  // The mount points inside the directory, and the directories of other volumes there that have files.
+  std::set<std::string> inner_places() const;
   // Fails if the directory belongs on a disk that is not mounted.
   Result<void> check_disk() const;
   // For a volume that mk has not provisioned: checks its disk, and records that and where its path leads.
-  Result<void> note_use() const;
+  Result<void> note_use(bool is_for_pod = true) const;
   Result<UniqueFd> open_parent(bool create) const;
   Result<UniqueFd> open_directory() const;
   // Opens the parent, and checks that its file system can take a restored directory.
@@ -79,7 +86,8 @@ class LocalDirectory {
   Result<void> blame_quota(Result<void> result) const;
   bool is_removable() const;
   std::string real_parent() const;
-  Result<void> record_place() const;
+  Result<void> record_place(bool is_for_pod = false, bool is_restored = false) const;
+  Result<void> check_inner_disks() const;
   std::string trash_base() const;
 
   volumes::Trash trash_;

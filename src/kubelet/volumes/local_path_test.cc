@@ -322,3 +322,56 @@ TEST_CASE("an adopted directory stays as it is, and no link takes its place") {
   CHECK_FALSE(volume.make().ok());
   CHECK_FALSE(volume.open_directory().ok());
 }
+
+TEST_CASE("files below the mount point do not hide that a volume's disk is missing") {
+  const Disks disks;
+  const std::string point = real_path(disks.second);
+  const auto volume = disks.volume("v", point);
+  REQUIRE(write_file(point + "/old-copy", "").ok());
+  REQUIRE(write_file(disks.tables.mounted, "/dev/b " + point + " ext4 rw 0 0\n").ok());
+  REQUIRE(volume.note_use().ok());
+  REQUIRE(write_file(disks.tables.mounted, "").ok());
+  REQUIRE(volume.enroll().ok());
+  CHECK_THAT(volume.note_use().error().message(), Catch::Contains(point + "/.mk-no-disk"));
+  REQUIRE(write_file(point + "/.mk-no-disk", "").ok());
+  CHECK(volume.note_use().ok());
+}
+
+TEST_CASE("pods wait for a disk of fstab inside their volume, and backups do not") {
+  const Disks disks;
+  const std::string path = real_path(disks.second), line = "/dev/b " + path + "/disk ext4 nofail 0 0\n";
+  const auto volume = disks.volume("v", path);
+  REQUIRE(write_file(disks.tables.configured, line + "/dev/c " + path + "/dvd udf noauto 0 0\n").ok());
+  CHECK_THAT(volume.make().error().message(), Catch::Contains("not mounted at " + path + "/disk"));
+  CHECK_FALSE(volume.note_use().ok());
+  CHECK(volume.note_use(false).ok());
+  REQUIRE(write_file(disks.tables.mounted, line).ok());
+  CHECK(volume.note_use().ok());
+}
+
+TEST_CASE("directories, inner mounts and inner volumes are not the data of a volume") {
+  const Disks disks;
+  const std::string path = real_path(disks.second);
+  const auto volume = disks.volume("v", path);
+  for (const char* name : {"/thumbs/small", "/disk", "/films"}) REQUIRE(make_dirs(path + name).ok());
+  REQUIRE(disks.volume("inner", path + "/films").note_use().ok());
+  CHECK(volume.is_missing());
+  CHECK(volume.inner_places().empty());
+  REQUIRE(write_file(disks.tables.mounted, "/dev/b " + path + "/disk ext4 rw 0 0\n").ok());
+  for (const char* name : {"/disk/one", "/films/one"}) REQUIRE(write_file(path + name, "").ok());
+  CHECK(volume.is_missing());
+  CHECK(volume.inner_places() == std::set{path + "/disk", path + "/films"});
+  REQUIRE(write_file(path + "/thumbs/small/one", "").ok());
+  CHECK_FALSE(volume.is_missing());
+}
+
+TEST_CASE("an empty directory is drained only if it has had data and a pod on this machine") {
+  const Disks disks;
+  const auto volume = disks.volume("v", disks.second);
+  const bool had_data = GENERATE(false, true), had_pod = GENERATE(false, true);
+  if (had_data) REQUIRE(write_file(disks.second + "/scan", "").ok());
+  REQUIRE(volume.note_use(had_pod).ok());
+  REQUIRE(remove_tree(disks.second + "/scan").ok());
+  REQUIRE(volume.note_use(false).ok());
+  CHECK(volume.is_drained() == (had_data && had_pod));
+}
