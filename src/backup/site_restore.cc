@@ -228,7 +228,10 @@ std::set<std::string, std::less<>> awaited_host_paths(const api::places::Site& s
   std::set<std::string, std::less<>> out;
   for (const api::places::Workload& workload : site.workloads())
     for (const Place& place : workload.places) {
-      if (workload.kind == "daemonset" || place.is_opted_out) continue;
+      // A file that a pod writes into a volume before its restore would count as the volume's data.
+      const bool is_in_volume =
+          place.kind == Place::Kind::kHostPath && !site.volumes_of(workload, place).empty();
+      if (!is_in_volume && (workload.kind == "daemonset" || place.is_opted_out)) continue;
       if (place.kind == Place::Kind::kHostPath) out.insert(place.name);
       if (place.kind != Place::Kind::kClaim) continue;
       const api::Object volume = site.volume_of(workload.object.ns(), place.name);

@@ -42,13 +42,13 @@ Result<std::string> machine_id_in(const std::string& data_dir) {
 }
 
 // The restore of a volume inside the path has not brought the path's own files back.
-bool has_own_files(const std::string& path, const std::vector<std::string>& volumes) {
+bool has_files_outside(const std::string& path, const std::vector<std::string>& volumes) {
   const auto lies_inside = [&path](const std::string& each) { return api::places::lies_within(each, path); };
   if (std::ranges::none_of(volumes, lies_inside)) return has_files_at(path);
   return std::ranges::any_of(names_in(path), [&](const std::string& name) {
     const std::string entry = path + "/" + name;
     return name != "lost+found" && !name.starts_with(".mk-") && std::ranges::count(volumes, entry) == 0 &&
-           has_own_files(entry, volumes);
+           has_files_outside(entry, volumes);
   });
 }
 
@@ -61,7 +61,7 @@ bool is_lost(const KubeletOptions& options, const std::string& key, const std::s
   const bool is_in_doubt = was_read ? is_same || value.starts_with(kLostMachine) ||
                                           value.starts_with(api::places::kRestoredMachine)
                                     : !value.starts_with(own);
-  return is_in_doubt && !has_own_files(path, find_leftovers(options.data_dir, {}));
+  return is_in_doubt && !has_files_outside(path, find_leftovers(options.data_dir, {}));
 }
 
 // Returns the annotations to write. `holders` has the names of the Nodes with each record. An empty value
