@@ -9,6 +9,7 @@
 #include "mk/api/host_path_marks.h"
 #include "mk/api/resource.h"
 #include "mk/api/views/corev1.h"
+#include "mk/api/volume_hold.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
 #include "mk/instance/health_notes.h"
@@ -228,7 +229,6 @@ std::set<std::string, std::less<>> awaited_host_paths(const api::places::Site& s
   std::set<std::string, std::less<>> out;
   for (const api::places::Workload& workload : site.workloads())
     for (const Place& place : workload.places) {
-      // A file that a pod writes into a volume before its restore would count as the volume's data.
       const bool is_in_volume =
           place.kind == Place::Kind::kHostPath && !site.volumes_of(workload, place).empty();
       if (!is_in_volume && (workload.kind == "daemonset" || place.is_opted_out)) continue;
@@ -257,7 +257,12 @@ rt::Task<Result<void>> doubt_host_paths(const Run& run, Manifest manifest, std::
   change.metadata().uid().set(node.uid());
   for (const auto& [key, value] : api::corev1::Node(node).metadata().annotations()) {
     if (!key.starts_with(kHostPathRecord) || value.starts_with(kLostMachine)) continue;
-    if (awaited.contains(recorded_path(value)))
+    // A file that a pod writes into a volume before its restore would count as the volume's data.
+    if (const api::Object around = site.volume_around(name, std::string(recorded_path(value)));
+        around && api::volume::hold_of(around).is_active())
+      change.metadata().annotations()[key].set(
+          fmt::format("{}{}:{}", kHeldVolume, around.name(), recorded_path(value)));
+    else if (awaited.contains(recorded_path(value)))
       change.metadata().annotations()[key].set(fmt::format(
           "{}{}", is_new_machine || value.starts_with(kRestoredMachine) ? kRestoredMachine : kSameMachine,
           recorded_path(value)));

@@ -13,6 +13,9 @@ inline constexpr std::string_view kTargetSuffix = "-target";
 inline constexpr std::string_view kSameMachine = "same:";
 // In place of MACHINE: the site was restored on a new machine, and no pod has found the files since.
 inline constexpr std::string_view kRestoredMachine = "restored:";
+// In place of MACHINE, and followed by a volume's name: the path lies in that volume, and waits while it is
+// held.
+inline constexpr std::string_view kHeldVolume = "volume/";
 
 // Annotation of a restored volume: the paths inside it, one on each line, at which file systems were mounted
 // that its backup lacks. Its pods wait while one of them is neither a mount point nor has files.

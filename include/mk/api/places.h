@@ -114,9 +114,10 @@ class Site {
   // node.
   std::vector<Object> host_path_users(const Object& node) const;
 
- private:
+  // The volume in whose directory the path lies on that node, or an absent object.
   Object volume_around(const std::string& node, const std::string& path) const;
 
+ private:
   Lists lists_;
   std::map<std::string, Object, std::less<>> by_name_;
   std::map<std::string, Object> by_directory_;       // by the node's name, followed by the path

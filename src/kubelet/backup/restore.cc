@@ -180,7 +180,15 @@ struct Download {
         read_file(scratch.path_of(kDownload, item.volume) + kDownloadedMark).value_or("") ==
             download_mark(item.snapshot + item.trash_entry + hold.uid, path))
       return true;
-    if (directory.is_missing()) {
+    volumes::FoundFiles found{
+        "", !volume.label(kLocalPathNode).empty() && path.find(item.volume) != std::string::npos,
+        directory.is_recorded()};
+    const auto choose = [&] {
+      return volumes::choose_at_path(hold, found, reserved_for(volume),
+                                     std::string(volume.annotation(kLastBackup)));
+    };
+    // A tree of directories is no data, but it is replaced only if it is known to be this volume's.
+    if (directory.is_missing() && (!directory.has_data() || names_in(path).empty() || !choose().is_open)) {
       const auto inner = directory.inner_places();
       if (inner.empty()) return true;
       return Error(
@@ -190,13 +198,6 @@ struct Download {
               "unmount that or move it away until the restore has ended. `{}` keeps the directory as it is",
               path, *inner.begin(), volumes::cancel_command(hold.operation)));
     }
-    volumes::FoundFiles found{
-        "", !volume.label(kLocalPathNode).empty() && path.find(item.volume) != std::string::npos,
-        directory.is_recorded()};
-    const auto choose = [&] {
-      return volumes::choose_at_path(hold, found, reserved_for(volume),
-                                     std::string(volume.annotation(kLastBackup)));
-    };
     if (!choose().is_open) return false;
     walk_tree(path, [&found](int /*parent*/, const char* /*name*/, const struct stat& info) {
       found.time = std::max(found.time, rt::format_time(rt::WallTime(std::chrono::seconds(info.st_ctime))));

@@ -9,6 +9,8 @@
 
 #include "mk/api/editors/corev1.h"
 #include "mk/api/host_path_marks.h"
+#include "mk/api/volume_hold.h"
+#include "mk/api/volume_matching.h"
 #include "mk/base/files.h"
 #include "mk/base/ids.h"
 #include "mk/base/real_path.h"
@@ -23,6 +25,7 @@
 namespace mk::kubelet {
 namespace {
 
+using api::places::kHeldVolume;
 using api::places::kHostPathRecord;
 using api::places::kLostMachine;
 using api::places::kReadSuffix;
@@ -57,6 +60,7 @@ bool is_lost(const KubeletOptions& options, const std::string& key, const std::s
              const std::string& own) {
   const std::string path(recorded_path(value));
   const bool was_read = key.ends_with(kReadSuffix), is_same = value.starts_with(api::places::kSameMachine);
+  if (value.starts_with(kHeldVolume)) return false;     // await_volumes() has decided
   if (is_same && !was_read) return !file_exists(path);  // It may always have been empty.
   const bool is_in_doubt = was_read ? is_same || value.starts_with(kLostMachine) ||
                                           value.starts_with(api::places::kRestoredMachine)
@@ -108,6 +112,31 @@ Result<HostPathRecords> settle_host_path(const KubeletOptions& options, const Ho
   return out;
 }
 
+rt::Task<Result<void>> await_volumes(Context& context, HostPathRecords records, std::string path) {
+  for (const auto& [key, value] : records) {
+    if (!value.starts_with(kHeldVolume) || !api::places::lies_within(path, recorded_path(value))) continue;
+    const api::Key name("", value.substr(kHeldVolume.size(), value.find(':') - kHeldVolume.size()));
+    const auto volume = co_await context.client.get(api::volume::kVolumes, name);
+    // A node may not read a volume that is gone or has moved away.
+    if (!volume.ok() && !volume.error().is(Reason::kNotFound) && !volume.error().is(Reason::kForbidden))
+      co_return volume.error();
+    if (volume.ok() && api::volume::hold_of(*volume).is_active())
+      co_return Error(
+          Reason::kServiceUnavailable,
+          fmt::format("the hostPath {} lies in the volume {}, which is being restored", path, name.name));
+  }
+  co_return ok();
+}
+
+// Fails if the place's disk is missing, or a disk inside it to which a pod could write.
+Result<void> check_disks_of(const api::places::Place& place) {
+  if (place.is_written)
+    for (const std::string& point :
+         volumes::points_below(real_path(place.name), volumes::MountTables().configured))
+      MK_TRY(volumes::check_disk_mounted(point));
+  return volumes::check_disk_mounted(place.name);
+}
+
 }  // namespace
 
 bool has_files_at(const std::string& path) {
@@ -132,7 +161,7 @@ Result<void> check_awaited_mounts(const api::Object& volume) {
 }
 
 rt::Task<Result<void>> admit_host_path(Context& context, api::places::Place place) {
-  MK_CO_TRY(co_await context.pool.run([path = place.name] { return volumes::check_disk_mounted(path); }));
+  MK_CO_TRY(co_await context.pool.run([place] { return check_disks_of(place); }));
   if (context.options.offline()) co_return ok();  // The pod comes from this machine's own disk.
   const api::Key key("", context.options.node_name);
   const auto node = co_await context.client.get(api::resources::kNodes, key);
@@ -150,6 +179,7 @@ rt::Task<Result<void>> admit_host_path(Context& context, api::places::Place plac
         holders[std::string(name)] += fmt::format(" {}", from.name());
   };
   take(*node, "");
+  MK_CO_TRY(co_await await_volumes(context, records, place.name));
   // This node may have joined after the restore, so the servers tell what was lost.
   const bool has_files = co_await context.pool.run([path = place.name] { return has_files_at(path); });
   if (!has_files) {

@@ -26,35 +26,13 @@
 #include "mk/volumes/placement.h"
 #include "view/pod_view.h"
 #include "volumes/project_quota.h"
+#include "volumes/recorded_place.h"
 
 namespace mk::kubelet {
 
 namespace {
 
 constexpr const char* kLocalPathRecords = "/local-path/";
-constexpr const char* kPlaceRecords = "/local-path-places/";
-// In an empty mount point: its disk is gone for good.
-constexpr const char* kNoDiskMark = "/.mk-no-disk";
-
-// Where the directory was when the node last found it.
-struct RecordedPlace {
-  std::string path, parent, mount_point;  // The parent has no links.
-  bool had_data = false, had_pod = false;
-
-  static void fields(auto&& field) {
-    field("path", &RecordedPlace::path);
-    field("parent", &RecordedPlace::parent);
-    field("mountPoint", &RecordedPlace::mount_point);
-    field("hadData", &RecordedPlace::had_data);
-    field("hadPod", &RecordedPlace::had_pod);
-  }
-};
-
-RecordedPlace read_place(const std::string& agent_directory, const std::string& volume) {
-  return api::record::parse<RecordedPlace>(read_file(agent_directory + kPlaceRecords + volume).value_or(""),
-                                           own_data())
-      .value_or(RecordedPlace());
-}
 
 // The provisioners of mk and k3s put the uid of the claim into both names.
 bool is_named_after(std::string_view directory, std::string_view volume) {
@@ -153,13 +131,20 @@ Result<void> LocalDirectory::record_place(bool is_for_pod, bool is_restored) con
   if (api::places::lies_within(real_path(agent_directory_), place.mount_point)) place.mount_point.clear();
   place.had_data = !is_provisioned_ && (is_restored || has_data());
   place.had_pod = is_for_pod;
+  place.directory = is_restored ? "" : identity_of(path_);
   if (const RecordedPlace before = read_place(agent_directory_, volume_); before.path == path_) {
     // The PersistentVolume's author may be able to change a link in its path.
     if (!is_provisioned_ || !is_named_after(name_, volume_)) place.parent = before.parent;
+    place.used_mark = before.used_mark;
     if (before.mount_point.size() > place.mount_point.size() &&
-        api::places::lies_within(real_path(path_), before.mount_point) &&
-        !file_exists(before.mount_point + kNoDiskMark))
-      place.mount_point = before.mount_point;
+        api::places::lies_within(real_path(path_), before.mount_point)) {
+      if (before.is_given_up())
+        place.used_mark = mark_at(before.mount_point);
+      else
+        place.mount_point = before.mount_point;
+    }
+    // An empty directory on another disk does not become the volume's.
+    if (!is_restored && !has_data() && !before.directory.empty()) place.directory = before.directory;
     place.had_data |= before.had_data;
     place.had_pod |= before.had_pod;
   }
@@ -172,14 +157,15 @@ Result<void> LocalDirectory::record_place(bool is_for_pod, bool is_restored) con
 
 // A disk that is not in /etc/fstab is known from the volumes that were on it.
 Result<void> LocalDirectory::check_disk() const {
-  std::set<std::string> points{"", read_place(agent_directory_, volume_).mount_point};
-  if (names_in(path_).empty())
-    for (const std::string& name : names_in(agent_directory_ + kPlaceRecords))
-      points.insert(read_place(agent_directory_, name).mount_point);
   const std::string real = real_path(path_);
+  std::set<std::string> points{""};
+  for (const std::string& name :
+       names_in(path_).empty() ? names_in(agent_directory_ + kPlaceRecords) : std::vector{volume_})
+    if (const RecordedPlace place = read_place(agent_directory_, name);
+        api::places::lies_within(real, place.mount_point) && !place.is_given_up())
+      points.insert(place.mount_point);
   for (const std::string& point : points)
-    if (point.empty() || (api::places::lies_within(real, point) && !file_exists(point + kNoDiskMark)))
-      MK_TRY(volumes::check_disk_mounted(real, tables_, point, "create the file " + point + kNoDiskMark));
+    MK_TRY(volumes::check_disk_mounted(real, tables_, point, "run `touch " + point + kNoDiskMark + "`"));
   return ok();
 }
 
@@ -360,7 +346,8 @@ bool LocalDirectory::has_data() const {
 
 bool LocalDirectory::is_drained() const {
   const RecordedPlace place = read_place(agent_directory_, volume_);
-  return place.path == path_ && place.had_data && place.had_pod && open_directory().ok();
+  return place.path == path_ && place.had_data && place.had_pod && place.directory == identity_of(path_) &&
+         open_directory().ok();
 }
 
 bool LocalDirectory::awaits_creation() const {
@@ -384,7 +371,13 @@ std::set<std::string> LocalDirectory::inner_places() const {
 }
 
 bool LocalDirectory::is_missing() const {
-  return !has_data() || (state() != State::kOwned && !has_own_files(real_path(path_), inner_places()));
+  if (!has_data()) return true;
+  // The directory that had the data is intact, even if all its files are in mounts or other volumes.
+  const RecordedPlace place = read_place(agent_directory_, volume_);
+  const bool is_same =
+      (place.had_data || state() == State::kAdopted) && place.directory == identity_of(path_);
+  return state() != State::kOwned &&
+         !has_own_files(real_path(path_), is_same ? std::set<std::string>() : inner_places());
 }
 
 Result<UniqueFd> LocalDirectory::prepare_replacement() const {

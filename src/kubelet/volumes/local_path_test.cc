@@ -335,6 +335,11 @@ TEST_CASE("files below the mount point do not hide that a volume's disk is missi
   CHECK_THAT(volume.note_use().error().message(), Catch::Contains(point + "/.mk-no-disk"));
   REQUIRE(write_file(point + "/.mk-no-disk", "").ok());
   CHECK(volume.note_use().ok());
+  // The mark does not speak for the next disk.
+  REQUIRE(write_file(disks.tables.mounted, "/dev/c " + point + " ext4 rw 0 0\n").ok());
+  REQUIRE(volume.note_use().ok());
+  REQUIRE(write_file(disks.tables.mounted, "").ok());
+  CHECK(!volume.note_use().ok());
 }
 
 TEST_CASE("pods wait for a disk of fstab inside their volume, and backups do not") {
