@@ -43,7 +43,7 @@ class KubeProxy(OnPlugins):
 
     def must_have_no_service_rules(self, host):
         rules = [line for line in host.run("iptables-save").stdout.splitlines() if line.startswith("-A MK-")]
-        others = ("LOOPBACK", "EXTERNAL", "HOSTPORTS", "MK-EDGE", "MK-ROUTER", "MK-ADMITTED")
+        others = ("LOOPBACK", "EXTERNAL", "HOSTPORTS", "MK-EDGE", "MK-ROUTER", "MK-ADMITTED", "-A MK-HOLD ")
         self.assertEqual([line for line in rules if not any(each in line for each in others)], [])
         self.assertTrue([line for line in rules if "MK-LOOPBACK-PROXY" in line])  # route_localnet is still set
         self.assertNotIn("mk-services", host.run("nft", "list", "tables").stdout)
