@@ -6,9 +6,9 @@
 #include <boost/json/object.hpp>
 
 #include "ledger.h"
+#include "mk/api/editors/corev1.h"
 #include "mk/api/host_path_marks.h"
 #include "mk/api/resource.h"
-#include "mk/api/views/corev1.h"
 #include "mk/api/volume_hold.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"

@@ -5,8 +5,9 @@
 #include <sys/stat.h>
 
 #include "mk/api/record.h"
-#include "mk/base/c_string.h"
 #include "mk/base/files.h"
+#include "mk/base/sys.h"
+#include "mk/base/unique_fd.h"
 
 namespace mk::kubelet {
 namespace {
@@ -14,8 +15,8 @@ namespace {
 // A file system without birth times reports 0.
 std::string inode_with_time(const std::string& path, statx_timestamp statx::*time) {
   struct statx info {};
-  if (has_nul(path) ||
-      ::statx(AT_FDCWD, c_string(path), 0, STATX_INO | STATX_BTIME | STATX_MTIME, &info) != 0)
+  const UniqueFd file(sys::open(path, O_PATH | O_CLOEXEC));
+  if (!file || ::statx(file.get(), "", AT_EMPTY_PATH, STATX_INO | STATX_BTIME | STATX_MTIME, &info) != 0)
     return "";
   return fmt::format("{} {}.{}", info.stx_ino, (info.*time).tv_sec, (info.*time).tv_nsec);
 }
