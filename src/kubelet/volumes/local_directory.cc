@@ -131,7 +131,8 @@ Result<void> LocalDirectory::record_place(bool is_for_pod, bool is_restored) con
   if (api::places::lies_within(real_path(agent_directory_), place.mount_point)) place.mount_point.clear();
   place.had_data = !is_provisioned_ && (is_restored || has_data());
   place.had_pod = is_for_pod;
-  place.directory = is_restored ? "" : identity_of(path_);
+  // Only a directory that mk has not made needs an identity, so the record of any other is written once.
+  if (!is_restored && (!is_provisioned_ || is_adopted_)) place.directory = identity_of(path_);
   if (const RecordedPlace before = read_place(agent_directory_, volume_); before.path == path_) {
     // The PersistentVolume's author may be able to change a link in its path.
     if (!is_provisioned_ || !is_named_after(name_, volume_)) place.parent = before.parent;
