@@ -15,11 +15,16 @@ rt::Task<Result<void>> serve_program(rt::Clock& clock, std::shared_ptr<net::Exch
   // First the socket: a client that is refused an upgrade tries older protocols instead of showing the error.
   auto socket = co_await exchange->accept_websocket(stream_protocols());
   if (!socket.ok()) co_return ok();
+  // Python's client stalls if two messages share a TLS record, so the start of a program separates the
+  // announcement from its first output. A client that attaches relies on it to miss no later output.
+  const bool starts_program = !options.argv.empty();
+  if (starts_program) co_await announce_streams(**socket, options);
   auto session = co_await open();
   if (!session.ok()) {
     co_await refuse_stream_session(std::move(*socket), std::move(session).error());
     co_return ok();
   }
+  if (!starts_program) co_await announce_streams(**socket, options);
   co_await run_stream_session(std::move(*socket), std::move(*session), options, ends_with_input);
   co_return ok();
 }

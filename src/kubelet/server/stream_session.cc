@@ -60,8 +60,6 @@ class StreamSession {
         base64_(speaks_base64(*socket_)) {}
 
   rt::Task<> run() {
-    // Tells the client that the streams are open. One that has gone already may have sent all it had to say.
-    (void)co_await send(options_.stdout ? kStdout : options_.stderr ? kStderr : kErrorChannel, "");
     if (co_await rt::race(outputs_then_status(), inputs()) == 0) co_await socket_->close(1000, "");
   }
 
@@ -188,6 +186,13 @@ std::string exit_status_json(const Result<int>& exit_code) {
     cause.message().set(exit_code.error().message());
   }
   return status.json();
+}
+
+rt::Task<> announce_streams(net::WebSocket& socket, ExecOptions options) {
+  const bool base64 = speaks_base64(socket);
+  const unsigned char channel = options.stdout ? kStdout : options.stderr ? kStderr : kErrorChannel;
+  net::WebSocket::Message message(!base64, frame_of(channel, "", base64));
+  (void)co_await socket.write(std::move(message));  // A client that has gone may have sent all of its input.
 }
 
 rt::Task<> run_stream_session(std::unique_ptr<net::WebSocket> socket, std::unique_ptr<ExecSession> session,

@@ -10,6 +10,9 @@ namespace mk::kubelet {
 
 inline constexpr std::size_t kTerminalSizeMax = 1 << 10;  // bytes of JSON; a longer message is ignored
 
+// Sends the empty message that tells the client that the streams are open.
+rt::Task<> announce_streams(net::WebSocket& socket, ExecOptions options);
+
 // exec and attach over a WebSocket: every message begins with its channel (0 stdin, 1 stdout, 2 stderr, 3 the
 // final metav1.Status, 4 terminal size; in v5 also 255: close the channel named by the next byte). Ends when
 // the program has ended and its output was sent; see program_streams.h about clients that go first.

@@ -1,6 +1,7 @@
 """Kubernetes' Python client, as Debian 12 has it (python3-kubernetes): its flows against a real server."""
 
 import json
+import select
 import unittest
 
 from lab import fixture
@@ -207,6 +208,9 @@ class Streams(PythonClient):
         both = self.exec(name, ["sh", "-c", "echo out; echo err >&2"], stdin=False).split()
         self.assertEqual(sorted(both), ["err", "out"])  # two streams: neither has to come first
         session = self.exec(name, ["sh"], stdin=True, _preload_content=False)
+        # The client polls its socket, and so overlooks a message that shares a TLS record with the one before.
+        self.assertTrue(select.select([session.sock.sock], [], [], 20)[0], "the streams are announced")
+        session.update()
         session.write_stdin("echo got $((6 * 7))\n")
         self.assertEqual(session.readline_stdout(timeout=20), "got 42")
         session.write_stdin("exit 3\n")
