@@ -6,20 +6,20 @@
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 
-#include "adoption.h"
+#include "destination/pruning.h"
+#include "destination/repair.h"
+#include "destination/sample.h"
 #include "mk/api/record.h"
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
-#include "namespace_restore.h"
-#include "operation_steps.h"
-#include "planning.h"
-#include "pruning.h"
-#include "repair.h"
-#include "restore.h"
-#include "sample.h"
-#include "save.h"
+#include "operations/adoption.h"
+#include "operations/operation_steps.h"
+#include "operations/planning.h"
+#include "restoring/namespace_restore.h"
+#include "restoring/restore.h"
+#include "saving/save.h"
 
 namespace mk::backup {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <string>
 
-#include "operations.h"
+#include "operations/operations.h"
 #include "status.h"
 
 // The jobs of a server. Each runs in its turn, records in `status` what lasts, and returns {"items":

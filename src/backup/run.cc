@@ -2,6 +2,9 @@
 
 #include <algorithm>
 
+#include "destination/password.h"
+#include "destination/password_epochs.h"
+#include "destination/repository_access.h"
 #include "mk/api/editors/corev1.h"
 #include "mk/api/node_ready.h"
 #include "mk/api/secrets.h"
@@ -9,9 +12,6 @@
 #include "mk/api/volume_matching.h"
 #include "mk/apiserver/node_names.h"
 #include "mk/pki/certificate.h"
-#include "password.h"
-#include "password_epochs.h"
-#include "repository_access.h"
 
 namespace mk::backup {
 namespace {

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "catalog.h"
+#include "destination/catalog.h"
 #include "mk/api/places.h"
 #include "mk/api/resource.h"
 #include "mk/backup/service.h"

@@ -4,9 +4,10 @@
 #include <boost/json/object.hpp>
 #include <deque>
 
-#include "browser.h"
+#include "destination/ledger.h"
+#include "destination/password.h"
+#include "destination/saved_credentials.h"
 #include "jobs.h"
-#include "ledger.h"
 #include "mk/api/node_ready.h"
 #include "mk/api/resource.h"
 #include "mk/api/volume_backup.h"
@@ -17,12 +18,11 @@
 #include "mk/base/log.h"
 #include "mk/client/informer.h"
 #include "mk/rt/contain.h"
-#include "operation_steps.h"
-#include "password.h"
-#include "restore.h"
-#include "saved_credentials.h"
+#include "operations/operation_steps.h"
+#include "restoring/browser.h"
+#include "restoring/restore.h"
+#include "restoring/site_restore.h"
 #include "schedule.h"
-#include "site_restore.h"
 #include "turn.h"
 
 namespace mk::backup {

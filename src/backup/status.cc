@@ -6,15 +6,15 @@
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 
+#include "destination/password.h"
 #include "mk/base/files.h"
 #include "mk/base/finding_reasons.h"
 #include "mk/base/log.h"
 #include "mk/base/metrics.h"
 #include "mk/base/strings.h"
 #include "mk/rt/clock.h"
-#include "operation_steps.h"
-#include "operations.h"
-#include "password.h"
+#include "operations/operation_steps.h"
+#include "operations/operations.h"
 
 namespace mk::backup {
 namespace {

@@ -5,12 +5,12 @@
 #include <set>
 #include <string>
 
-#include "manifest.h"
+#include "destination/manifest.h"
+#include "destination/record.h"
 #include "mk/api/cron.h"
 #include "mk/base/problems.h"
 #include "mk/instance/options.h"
 #include "mk/volumes/operation.h"
-#include "record.h"
 
 namespace mk::backup {
 

@@ -9,7 +9,7 @@
 #include "mk/volumes/decision.h"
 
 // For tests: three nodes, and one pod that writes the same time into its two volumes. The decisions are the
-// real ones. The steps imitate backup/operation_steps.cc and kubelet/backup/restore.cc.
+// real ones. The steps imitate backup/operations/ and kubelet/backup/restore.cc.
 namespace mk::volumes::model {
 
 enum class Request { kMove, kConvert, kRestoreInPlace, kRestoreMissing, kUndelete };

@@ -1,0 +1,45 @@
+#pragma once
+
+#include <optional>
+
+#include "destination/record.h"
+#include "run.h"
+
+namespace mk::backup {
+
+// What a destination holds, beside the cluster's record of it.
+struct Ledger {
+  Catalog catalog;
+  DestinationRecord record = {};
+  Listing listing = {};                  // A backup whose manifest cannot be read is among the unreadable.
+  std::vector<Manifest> manifests = {};  // the summaries of listing.backups
+  std::int64_t last_number = 0;          // of all destinations
+
+  // The snapshots that the backups name, by repository.
+  std::map<std::string, std::set<std::string>> named_snapshots() const;
+  // The repository that gets the next backup's own files.
+  std::string site_repository() const;
+  // Fails if another disk, or none, is now in its place. Blocking.
+  Result<void> check_still_there() const;
+};
+
+// Lists the destination and compares it with its record. It changes neither. kConflict: the destination
+// belongs to another cluster. kNotFound: its backups are gone.
+rt::Task<Result<Ledger>> open_ledger(const Run& run, std::string address);
+// Writes the record. It requires the turn.
+rt::Task<Result<void>> save_record(const Run& run, DestinationRecord& record);
+
+// Lists the damaged repositories in a file of the destination, which outlives the cluster.
+rt::Task<> mark_damage(const Run& run, Ledger ledger);
+// Adds the volumes and images of that list to the record. Blocking.
+void read_marked_damage(const Catalog& catalog, DestinationRecord& record);
+// Those that were last seen at this server's destinations, or all.
+rt::Task<Result<std::vector<DestinationRecord>>> read_records(const Run& run, bool only_own);
+// Stops the reports of what a destination has lost, and lets backups begin again in an empty one.
+rt::Task<Result<std::vector<std::string>>> accept_loss(const Run& run, std::string address);
+
+rt::Task<Result<std::string>> site_id(const Run& run);
+// The digest of the repository's file `config`; "" if it cannot be read. Blocking.
+std::string identity_of(const Catalog& catalog, const std::string& repository);
+
+}  // namespace mk::backup
