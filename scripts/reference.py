@@ -59,6 +59,9 @@ MANAGED_KEYS = {
     "mk.io/move-to": ("PersistentVolume annotation", "the node that it is moving to"),
     "mk.io/restored-from": ("Namespace annotation", "the uid of the namespace from whose backup it was created"),
     "mk.io/restoring-backup": ("Namespace annotation", "the backup that a repeated restore takes, until nothing is missing"),
+    "mk.io/inert-copy": ("annotation of a Namespace, a Service or a workload",
+                         "it is part of an [inert copy](restoring-objects.md#copies)"),
+    "mk.io/former-addresses": ("Service annotation", "the addresses of the pool that it had before its restore"),
     "mk.io/awaits-owners": ("annotation of any object",
                             "its former uid, until a [restore](restoring-objects.md) has given it its owners"),
     "mk.io/undeleted": ("PersistentVolume annotation", "the claim and the time of the data that an undelete gave it"),
@@ -179,7 +182,7 @@ TEMPLATE = """\
 
 [Configuration](configuration.md) lists the flags, and [Commands](commands.md) the commands.
 `kubectl explain` describes mk's own kinds:
-Plan, VolumeOperation and PushedImage. A page for contributors lists [the keys that mk manages](../development/keys.md).
+Plan, VolumeOperation, NamespaceRestore and PushedImage. A page for contributors lists [the keys that mk manages](../development/keys.md).
 
 ## Labels and annotations that you can set
 

@@ -336,7 +336,7 @@ bool is_volume_verb(std::string_view verb) {
 rt::Task<Result<api::Json>> run_requested_job(const Run& run, Status& status, Request& request) {
   if (!request.followed.empty())
     co_return co_await follow_operations(run, request, std::exchange(request.followed, {}), request.entries);
-  if (request.verb == kRestoreObjectsVerb) co_return co_await restore_namespace(run, status, request);
+  if (request.verb == kRestoreObjectsVerb) co_return co_await restore_namespace(run, request);
   if (request.verb == "adopt") co_return co_await adopt_directory(run, request);
   if (is_volume_verb(request.verb)) co_return co_await operate_on_volumes(run, status, request);
   MK_CO_TRY(begin_request(request));
@@ -364,7 +364,9 @@ rt::Task<Result<api::Json>> run_pending_jobs(const Run& run, Status& status, Rea
   status.images = co_await continue_images(run);  // first, so that pods find their images
   const auto continued = co_await continue_operations(run, reach, std::move(started));
   status.unreached = run.unreached;
+  const auto restored = co_await continue_namespace_restores(run);
   MK_CO_TRY(continued);
+  MK_CO_TRY(restored);
   co_return job_result({});
 }
 

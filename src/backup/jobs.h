@@ -29,7 +29,7 @@ rt::Task<Result<api::Json>> run_requested_job(const Run& run, Status& status, Re
 // Makes a backup unless another server has made it, and reads a tenth of the backups back once a week.
 rt::Task<Result<api::Json>> run_scheduled_job(const Run& run, Status& status, DestinationStatus& destination);
 
-// Continues the restores of images and the VolumeOperations that are not finished.
+// Continues the unfinished restores of images, VolumeOperations and NamespaceRestores.
 rt::Task<Result<api::Json>> run_pending_jobs(const Run& run, Status& status, Reach reach,
                                              std::string started);
 

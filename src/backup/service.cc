@@ -46,6 +46,9 @@ class BackupService : public Service {
     operations_.on_change([this](const api::Object& before, const api::Object& after) {
       if (!before || !after || before.deleting() != after.deleting()) look_again();
     });
+    plans_.on_change([this](const api::Object& before, const api::Object& after) {
+      if (!before || !after) look_again();
+    });
     tasks_.spawn("watch volume operations", watch_operations());
     co_return server_.options.backup_destinations.empty() && status_.marks_error.empty() ? ok()
                                                                                          : start_tasks();
@@ -153,6 +156,7 @@ class BackupService : public Service {
   rt::Task<> watch_operations() {
     const Run run{server_, activity_};
     operations_.start(tasks_);
+    if (!server_.options.backup_destinations.empty()) plans_.start(tasks_);
     (void)co_await fetch_shared_password(
         run);  // It seals the Secret of v1.37.3+mk.5, and each job repeats it.
     if (const auto seen = co_await find_unfinished(run); !seen.ok() || *seen != Unfinished()) look_again();
@@ -221,6 +225,8 @@ class BackupService : public Service {
     if (is_elsewhere) cancelled.emplace_back("the backup or check of another server, if it runs one");
     MK_CO_ASSIGN(const auto unfinished, co_await unfinished_operations(run));
     for (const Operation& each : unfinished) operations.push_back(way_out(each));
+    for (const StoredPlan& each : status_.plans)
+      if (!running_ && each.plan.phase == NamespacePlan::Phase::kRunning) operations.push_back(way_out(each));
     co_return api::Json(
         api::JsonObject{{"cancelled", api::texts(cancelled)}, {"operations", api::texts(operations)}});
   }
@@ -314,6 +320,11 @@ class BackupService : public Service {
     Unfinished out;
     MK_CO_ASSIGN(status_.operations, co_await unfinished_operations(run));
     for (const Operation& operation : status_.operations) out.operations.insert(operation.uid);
+    if (!server_.options.backup_destinations.empty()) {
+      MK_CO_ASSIGN(status_.plans, co_await stored_plans(run));
+    }
+    for (const StoredPlan& each : status_.plans)
+      if (each.plan.phase == NamespacePlan::Phase::kRunning) out.operations.insert(each.uid);
     for (const api::Object& each : operations_.all())
       if (each.deleting()) out.deleted.emplace(each.uid());
     for (const std::string& name : names_in(moves_directory(server_.options))) out.repositories.insert(name);
@@ -407,6 +418,8 @@ class BackupService : public Service {
   rt::Event job_added_, job_ended_;
   client::Informer operations_{server_.admin,        clock(), *server_.process.random,
                                volumes::kOperations, "",      client::ListOptions()};
+  client::Informer plans_{server_.admin,      clock(), *server_.process.random,
+                          kNamespaceRestores, "",      client::ListOptions()};
   rt::Group tasks_{server_.process.loop.executor()};
 };
 

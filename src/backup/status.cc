@@ -213,6 +213,17 @@ Status::Problems Status::problems(api::Seconds started, api::Seconds now) const 
              "no backup can be restored on another machine without the password, which only the servers have",
              Advice::next_step(AdviceStep::on_machine("mk backup password"),
                                "keep its output outside the cluster")});
+  for (const StoredPlan& each : plans) {
+    const ObjectRequest& request = each.plan.request;
+    if (each.plan.message.empty()) continue;
+    const bool has_failed = each.plan.phase == NamespacePlan::Phase::kFailed;
+    add(each.uid, {"namespace " + request.target(), "RestoreWaiting",
+                   fmt::format("its restore {}: {}. {}", has_failed ? "has failed" : "is unfinished",
+                               each.plan.message, way_out(each)),
+                   Advice::next_step(AdviceStep::on_cluster(
+                       "mk backup restore --namespace {} --to-namespace {} --with-objects --dry-run",
+                       {request.ns, request.target()}))});
+  }
   std::vector<Entry> restores = images;
   for (const Operation& operation : operations) {
     if (operation.status.message.empty() || operation.status.phase == volumes::Phase::kCancelling) continue;

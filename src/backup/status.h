@@ -11,6 +11,7 @@
 #include "mk/base/problems.h"
 #include "mk/instance/options.h"
 #include "mk/volumes/operation.h"
+#include "restoring/namespace_store.h"
 
 namespace mk::backup {
 
@@ -47,7 +48,8 @@ class Status {
   std::string marks_error;                 // of the writes to volumes that follow a restore of the cluster
   std::vector<Entry> images;               // whose restore waits, with their errors
   std::vector<volumes::Operation> operations;  // that have not ended
-  std::set<std::string> unreached;             // the nodes to which their last attempt could not connect
+  std::vector<StoredPlan> plans;
+  std::set<std::string> unreached;  // the nodes to which their last attempt could not connect
 
   void save() const;
   // The time at which `count` scheduled backups will have been missed; nullopt: there is no schedule.

@@ -36,6 +36,9 @@ struct RestoreFlags {
   std::string node, claim, ns, as, to_ns, at;
   int number = 0;
   bool with_objects = false, is_partial = false;
+  std::vector<std::string> objects;
+  std::string plan;
+  bool activates = false;
 
   void declare(FlagSet& flags) {
     flags.boolean("site", site, "restore the whole site");
@@ -45,6 +48,11 @@ struct RestoreFlags {
     flags.text("namespace", ns, "restore the claims of this namespace");
     flags.boolean("in-place", in_place, "stop the pods of a claim that exists, and replace its data");
     flags.boolean("with-objects", with_objects, "also restore the objects that the namespace lacks");
+    flags.list("object", objects,
+               "with --with-objects: restore only this KIND/NAME, and what a workload needs");
+    flags.text("plan", plan, "with --with-objects: consent to the plan that --dry-run has printed");
+    flags.boolean("activate", activates,
+                  "with --with-objects: give a copy its routes, schedules and network");
     flags.boolean("partial", is_partial,
                   "restore the readable files of a damaged backup, and list the others");
     flags.boolean("dry-run", is_dry_run, kDryRunHelp);
@@ -58,8 +66,10 @@ struct RestoreFlags {
 
   bool is_empty() const {
     return !site && !start && !in_place && !is_dry_run && !skips_checks && !with_objects && !is_partial &&
-           number == 0 && (node + claim + ns + as + to_ns + at).empty();
+           number == 0 && (node + claim + ns + as + to_ns + at).empty() && !chooses_objects();
   }
+
+  bool chooses_objects() const { return !objects.empty() || !plan.empty() || activates; }
 
   Result<void> check() const {
     const auto count = [](std::initializer_list<bool> given) { return std::ranges::count(given, true); };
@@ -67,6 +77,8 @@ struct RestoreFlags {
       return Error(Reason::kInvalid, "give one of --site, --node, --claim and --namespace");
     if (with_objects && (ns.empty() || in_place))
       return Error(Reason::kInvalid, "--with-objects needs --namespace, and excludes --in-place");
+    if (chooses_objects() && !with_objects)
+      return Error(Reason::kInvalid, "--object, --plan and --activate need --with-objects");
     if (start && !site) return Error(Reason::kInvalid, "--start needs --site");
     if (site && (is_dry_run || skips_checks))
       return Error(Reason::kInvalid, "--site has no --dry-run and no --skip-checks");
@@ -258,21 +270,25 @@ int restore_backup(const AdminFlags& flags, const RestoreFlags& what, const std:
                    bool is_json) {
   if (what.start) return restore_site_and_start(flags.options(), {what.number, until});
   if (what.site) return restore_site_here(flags.options(), {what.number, until});
+  if (what.with_objects)
+    return restore_with_objects(
+        flags.kubeconfig(),
+        {what.ns, what.to_ns, what.number, until, what.skips_checks, what.objects, what.plan, what.activates},
+        what.is_dry_run, is_json);
   const api::Key claim = what.claim.empty() ? api::Key(what.ns, "") : claim_key(what.claim);
-  return (what.with_objects ? restore_with_objects : run_volume_operation)(
-      flags.kubeconfig(),
-      {.type = mk::volumes::OperationType::kRestore,
-       .ns = claim.ns,
-       .claim = claim.name,
-       .node = what.node,
-       .to_ns = what.to_ns,
-       .to_claim = what.as,
-       .in_place = what.in_place,
-       .number = what.number,
-       .until = until,
-       .skips_checks = what.skips_checks,
-       .is_partial = what.is_partial},
-      what.is_dry_run, is_json);
+  return run_volume_operation(flags.kubeconfig(),
+                              {.type = mk::volumes::OperationType::kRestore,
+                               .ns = claim.ns,
+                               .claim = claim.name,
+                               .node = what.node,
+                               .to_ns = what.to_ns,
+                               .to_claim = what.as,
+                               .in_place = what.in_place,
+                               .number = what.number,
+                               .until = until,
+                               .skips_checks = what.skips_checks,
+                               .is_partial = what.is_partial},
+                              what.is_dry_run, is_json);
 }
 
 int run_quiet_job(const AdminFlags& flags, const std::string& verb, const api::JsonObject& request,

@@ -138,9 +138,9 @@ const std::vector<Command> kCommands{
       {"ls NS/CLAIM [PATH]", "lists a directory in a claim's backup", kTextOrJson},
       {"get NS/CLAIM PATH [TARGET]", "downloads a file or a directory; the TARGET - is the standard output",
        kTextOrJson}},
-     {"at", "number", "start", "in-place", "partial", "as", "to-namespace", "with-objects", "dry-run",
-      "skip-checks", "backup-destination", "backup-password-file", "kubeconfig", "context", "data-dir",
-      "config"},
+     {"at", "number", "start", "in-place", "partial", "as", "to-namespace", "with-objects", "object", "plan",
+      "activate", "dry-run", "skip-checks", "backup-destination", "backup-password-file", "kubeconfig",
+      "context", "data-dir", "config"},
      "It asks a server that has --backup-destination. A restore takes the newest consistent backup, unless "
      "--at or "
      "--number selects another. The exit code is 1 if a volume has failed or is not consistent."},

@@ -17,6 +17,9 @@ std::vector<std::string> pool_addresses(const Object& service);
 
 std::vector<std::string> load_balancer_ips(const Object& service);  // or host names, whoever gave them
 
+// Addresses of the pool, between commas, that a restored Service had. It gets them again if they are free.
+inline constexpr char kFormerAddressesAnnotation[] = "mk.io/former-addresses";
+
 // The items of spec.loadBalancerSourceRanges, or else of its older form, an annotation with CIDRs between
 // commas. They are not validated, and they point into `service`.
 std::vector<std::string_view> given_source_ranges(corev1::Service service);

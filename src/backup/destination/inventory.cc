@@ -1,28 +1,36 @@
 #include "destination/inventory.h"
 
+#include <algorithm>
 #include <iterator>
 #include <map>
 #include <string_view>
 #include <tuple>
 
+#include "mk/api/any_object.h"
 #include "mk/api/pods.h"
-#include "mk/api/views/corev1.h"
 
 namespace mk::backup {
+namespace {
+
+constexpr std::string_view kInventoried[] = {"cronjobs.batch", "daemonsets.apps", "deployments.apps",
+                                             "persistentvolumeclaims", "statefulsets.apps"};
+
+}  // namespace
 
 std::int64_t Holding::newest_among(const std::set<std::int64_t>& numbers) const {
   const auto after = numbers.upper_bound(last);
   return after == numbers.begin() || *std::prev(after) < first ? 0 : *std::prev(after);
 }
 
+bool is_in_inventory(std::string_view resource) {
+  return std::ranges::count(kInventoried, resource) > 0;
+}
+
 std::vector<Holding> holdings_of(const api::places::Site& site) {
   std::vector<Holding> out;
-  for (const std::string_view resource : {"cronjobs.batch", "daemonsets.apps", "deployments.apps",
-                                          "persistentvolumeclaims", "statefulsets.apps"})
+  for (const std::string_view resource : kInventoried)
     for (const api::Object& each : site.all(resource.substr(0, resource.find('.')))) {
-      // All kinds have the same metadata.
-      const auto metadata = api::view_of<api::corev1::Pod>(each).metadata();
-      const bool is_ephemeral = api::controller_of(metadata).kind() == "Pod";
+      const bool is_ephemeral = api::controller_of(api::metadata_of(each)).kind() == "Pod";
       if (!is_ephemeral && !each.deleting())
         out.push_back({std::string(resource), std::string(each.ns()), std::string(each.name())});
     }

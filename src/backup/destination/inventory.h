@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <set>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "mk/api/places.h"
@@ -27,7 +28,9 @@ struct Holding {
   }
 };
 
-// The long-lived workloads and the claims of a site, without a range.
+// The inventory has the long-lived workloads and the claims.
+bool is_in_inventory(std::string_view resource);
+// Those of a site, without a range.
 std::vector<Holding> holdings_of(const api::places::Site& site);
 
 // The inventory of the backup `number`, which has the `present` objects. `earlier` is that of the backup

@@ -4,12 +4,14 @@
 
 #include <algorithm>
 
+#include "mk/base/assert.h"
 #include "mk/base/ids.h"
 #include "mk/base/log.h"
 #include "mk/restic/format.h"
 #include "mk/snapshots/places.h"
 #include "operations/operation_steps.h"
 #include "operations/operations.h"
+#include "restoring/namespace_store.h"
 #include "restoring/restore.h"
 
 namespace mk::backup {
@@ -61,6 +63,7 @@ struct Sweep {
     MK_ASSIGN(auto files, catalog.snapshot_files(repository));
     for (const std::string& id : is_site ? std::set<std::string>() : unused(repository, files, expired)) {
       MK_TRY(ledger.check_still_there());
+      MK_ASSERT(!kept[repository].contains(id) && !record.has_lost_backups());
       record.add_unfinished(repository);
       MK_TRY(catalog.store().remove(files.extract(id).mapped()));
     }
@@ -206,8 +209,12 @@ Sweep plan_sweep(const Ledger& ledger, const Pruning& pruning) {
 
 std::vector<std::size_t> backups_to_delete(const std::vector<Manifest>& all, const Retention& retention,
                                            const Pruning& pruning) {
-  if (pruning.number == 0) return expired_backups(all, retention);
   std::vector<std::size_t> out;
+  if (pruning.number == 0) {
+    out = expired_backups(all, retention);
+    std::erase_if(out, [&](std::size_t i) { return pruning.planned.contains(all[i].number); });
+    return out;
+  }
   for (std::size_t i = 0; i < all.size(); ++i)
     if (all[i].number == pruning.number) out.push_back(i);
   return out;
@@ -217,10 +224,21 @@ rt::Task<Result<void>> prune(const Run& run, Ledger& ledger, Pruning pruning) {
   run.show("deleting old backups");
   MK_CO_ASSIGN(const auto used, co_await used_by_restores(run));
   pruning.in_use.insert(pruning.in_use.end(), used.begin(), used.end());
+  MK_CO_ASSIGN(const auto plans, co_await stored_plans(run));
+  for (const auto& [uid, plan] : plans) {
+    if (pruning.number != 0 && plan.number == pruning.number)
+      co_return Error(Reason::kConflict,
+                      fmt::format("the restore of namespace {} uses backup {}. {}", plan.request.target(),
+                                  plan.number, way_out(StoredPlan{uid, plan})));
+    pruning.planned.insert(plan.number);
+    for (const ObjectStep& step : plan.steps)
+      if (!step.volume.snapshot.empty()) pruning.in_use.push_back(entry_of(step.volume));
+  }
   if (pruning.number != 0)
     pruning.is_full = co_await run.blocking([catalog = ledger.catalog] { return has_filled(catalog); });
   Ledger next = ledger;
   MK_CO_ASSIGN(const auto backups, give_up_backups(next, pruning, retention_in(run, ledger)));
+  for (const Listed& each : backups) MK_ASSERT(!pruning.planned.contains(each.number));
   MK_CO_TRY(co_await save_record(run, next.record));
   auto sweep = std::make_shared<Sweep>(plan_sweep(next, pruning));
   sweep->running = run.id;

@@ -11,7 +11,8 @@ struct Pruning {
   std::int64_t number = 0;  // a backup to delete, also of another cluster; 0 applies the retention
   // The destination is short of room, so uploads that a later run could continue go too.
   bool is_full = false;
-  std::vector<Entry> in_use = {};  // by the running backup
+  std::vector<Entry> in_use = {};       // by the running backup
+  std::set<std::int64_t> planned = {};  // the backups that the restores of namespaces use
 };
 
 // The indexes of the readable backups that prune() deletes, the oldest first. Pure.

@@ -47,8 +47,8 @@ api::Object saved_object(api::Json json, const char* kind) {
 
 class Planner {
  public:
-  Planner(const Run& run, volumes::OperationSpec spec)
-      : run_(run), admin_(run.server.admin), spec_(std::move(spec)) {}
+  Planner(const Run& run, volumes::OperationSpec spec, const ChosenBackup* chosen)
+      : run_(run), admin_(run.server.admin), spec_(std::move(spec)), chosen_(chosen) {}
 
   rt::Task<Result<volumes::Plan>> plan() {
     MK_CO_TRY(spec_.check());
@@ -308,7 +308,10 @@ class Planner {
   }
 
   rt::Task<Result<void>> plan_restore() {
-    MK_CO_ASSIGN(const ChosenBackup chosen, co_await choose_backup(run_, spec_));
+    ChosenBackup chosen = chosen_ != nullptr ? *chosen_ : ChosenBackup();
+    if (chosen_ == nullptr) {
+      MK_CO_ASSIGN(chosen, co_await choose_backup(run_, spec_));
+    }
     plan_.notes = chosen.notes;
     for (const std::string& doubt : chosen.doubts) object(doubt);
     for (const Entry& entry : chosen.missing) {
@@ -427,8 +430,7 @@ class Planner {
       trial.dry_run = true;
       const auto created = co_await admin_.create(kClaims, key.ns, wanted, trial);
       if (!created.ok() && !created.error().is(Reason::kNotFound)) co_return created.error();
-      if (!created.ok())
-        note("the namespace " + key.ns + " is created without labels, so add those of Pod Security again");
+      if (!created.ok()) note(new_namespace_note(key.ns));
     }
     const api::Object saved = saved_object(entry.volume_object, "PersistentVolume");
     MK_CO_ASSIGN(const api::Object placed,
@@ -469,6 +471,7 @@ class Planner {
   const Run& run_;
   client::Client& admin_;
   const volumes::OperationSpec spec_;
+  const ChosenBackup* const chosen_;
   api::places::Site site_;
   volumes::Plan plan_;
   std::set<std::string> objections_;
@@ -477,8 +480,14 @@ class Planner {
 
 }  // namespace
 
-rt::Task<Result<volumes::Plan>> make_plan(const Run& run, volumes::OperationSpec spec) {
-  co_return co_await Planner(run, std::move(spec)).plan();
+rt::Task<Result<volumes::Plan>> make_plan(const Run& run, volumes::OperationSpec spec,
+                                          const ChosenBackup* chosen) {
+  co_return co_await Planner(run, std::move(spec), chosen).plan();
+}
+
+std::string new_namespace_note(const std::string& ns) {
+  return "the namespace " + ns +
+         " is created without labels, so add those of Pod Security again, or restore it with --with-objects";
 }
 
 rt::Task<Result<std::string>> enclosed_directory(const Run& run, api::Object volume, api::Object node) {

@@ -1,13 +1,37 @@
 #pragma once
 
-#include "restoring/object_restore.h"
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "restoring/namespace_plan.h"
+#include "restoring/restore.h"
+#include "restoring/saved_state.h"
 
 // Restores the claims among a namespace's objects, each with its data or not at all.
 namespace mk::backup {
 
-// Continues the VolumeOperations that an interrupted restore has left in the target namespace.
-rt::Task<Result<void>> continue_claim_restores(const ObjectRestore& restore);
+struct ClaimSurvey {
+  const Run& run;
+  const ObjectRequest& request;
+  const Manifest& manifest;
+  std::shared_ptr<SavedState> state;
+  std::vector<std::string>& notes;
+  std::optional<Result<ChosenBackup>> copies = {};  // of all claims, chosen when the first needs one
+};
 
-rt::Task<Result<Restored>> restore_claim(ObjectRestore& restore, api::Object saved);
+// Decides the step of a saved claim, and changes nothing. An error says why the claim is missing.
+rt::Task<Result<void>> survey_claim(ClaimSurvey& survey, ObjectStep& step, api::Object saved);
+
+// Carries out kRebind, and ends the step.
+rt::Task<Result<void>> rebind_claim(const Run& run, ObjectStep& step, api::Object saved);
+
+// Turns kRestoreData into kAwaitData, unless the claim has a volume by now.
+rt::Task<Result<void>> begin_claim_data(const Run& run, const NamespacePlan& plan, ObjectStep& step);
+// Drives the operation of kAwaitData, and adds its name to `operations`. The step stays pending, with a
+// reason, while that operation waits.
+rt::Task<Result<void>> await_claim_data(const Run& run, const NamespacePlan& plan, ObjectStep& step,
+                                        std::vector<std::string>& operations);
 
 }  // namespace mk::backup

@@ -3,321 +3,262 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <boost/json/array.hpp>
-#include <boost/json/object.hpp>
 
-#include "destination/listing.h"
 #include "mk/api/editors/corev1.h"
 #include "mk/api/record.h"
 #include "mk/api/resource.h"
-#include "mk/api/volume_matching.h"
-#include "mk/base/strings.h"
-#include "mk/base/utf8.h"
+#include "mk/base/assert.h"
+#include "mk/base/log.h"
+#include "operations/operation_steps.h"
 #include "restoring/claim_restore.h"
-#include "restoring/object_rules.h"
+#include "restoring/inert_copy.h"
+#include "restoring/namespace_store.h"
+#include "restoring/namespace_survey.h"
+#include "restoring/object_restore.h"
 
 namespace mk::backup {
 namespace {
 
 using api::resources::kNamespaces;
 
-// A Namespace that a restore has created names its original, and the backup until nothing is missing. A later
-// backup may hold the half-restored namespace.
-constexpr char kRestoredFrom[] = "mk.io/restored-from", kRestoringBackup[] = "mk.io/restoring-backup";
-constexpr char kEnforcedLevel[] = "pod-security.kubernetes.io/enforce";
-constexpr std::int64_t kOutcomesListed = 2000;  // of each result
-constexpr std::size_t kReasonBytes = 500;
+const api::Gvr kNetworkPolicies{"networking.k8s.io", "v1", "networkpolicies"};
 
-struct SavedNamespace {
-  Manifest manifest;
-  std::shared_ptr<SavedState> state;
-  api::Object object;
-  std::set<std::string> resources;
-};
-
-// The newest backup that has the namespace. Only its snapshot tells, because the namespace may have no claim.
-rt::Task<Result<SavedNamespace>> choose_saved_namespace(const Run& run, std::string ns, Choice choice,
-                                                        std::int64_t begun, std::vector<std::string>& notes) {
-  MK_CO_ASSIGN(const AllBackups all, co_await find_backups(run));
-  notes.insert(notes.end(), all.notes.begin(), all.notes.end());
-  const bool continues =
-      choice.number == 0 && choice.until.empty() &&
-      std::ranges::any_of(all.backups, [begun](const Located& each) { return each.backup.number == begun; });
-  if (continues) {
-    choice.number = begun;
-    notes.push_back(
-        fmt::format("this continues the unfinished restore of backup {}; --number chooses another", begun));
-  }
-  const std::string scratch = run.server.options.paths().backup() + "/transit";
-  co_return co_await run.blocking([all, scratch, ns, choice]() -> Result<SavedNamespace> {
-    for (const Located& each : all.backups) {
-      const auto& [catalog, backup] = each;
-      if (!backup.fits(choice)) continue;
-      auto state = SavedState::download(catalog, backup, scratch);
-      if (!state.ok())
-        return std::move(state).error().wrap(
-            fmt::format("backup {} cannot be read (--number chooses another)", backup.number));
-      MK_ASSIGN(const api::Object object, (*state)->find(kNamespaces.qualified(), api::Key("", ns)));
-      if (!object || object.deleting()) continue;
-      MK_ASSIGN(Manifest manifest, choice.number == 0 ? load_freshest(all, each) : catalog.load(backup));
-      MK_ASSIGN(auto resources, (*state)->resources_in(ns));
-      return SavedNamespace{std::move(manifest), *state, object, std::move(resources)};
-    }
-    return Error(Reason::kNotFound,
-                 fmt::format("no {}backup has the namespace {}",
-                             choice.number == 0 && choice.until.empty() ? "" : "such ", ns));
-  });
-}
-
-// mk creates the objects with its own rights, so they must not get into a namespace that their authors could
-// not write to, or that is less restricted than theirs.
-Result<void> check_target(const api::Object& present, const api::Object& saved) {
-  if (!present || present.uid() == saved.uid() || present.annotation(kRestoredFrom) == saved.uid())
-    return ok();
-  const auto level = [](const api::Object& ns) {
-    return ns.label(kEnforcedLevel) == "restricted" ? 2 : ns.label(kEnforcedLevel) == "baseline" ? 1 : 0;
-  };
-  std::string why;
-  if (present.name() != saved.name())
-    why = fmt::format(
-        "the namespace {} exists, and the pods and RoleBindings of {} would get access to it; choose a new "
-        "name",
-        present.name(), saved.name());
-  else if (level(present) < level(saved))
-    why = fmt::format(
-        "the namespace was created again without its Pod Security; run `mk kubectl label --overwrite "
-        "namespace {} {}={}`",
-        present.name(), kEnforcedLevel, saved.label(kEnforcedLevel));
-  return why.empty()
-             ? ok()
-             : Error(Reason::kConflict, why + ". Nothing was changed. --skip-checks goes on regardless");
-}
-
-// Policies of the cluster may select a namespace by its labels.
-std::string describe_existing(const api::Object& present, api::corev1::Namespace saved) {
-  std::vector<std::string> lacking;
-  for (const auto& [key, value] : saved.metadata().labels())
-    if (key != "kubernetes.io/metadata.name" && present.find_label(key) != value)
-      lacking.push_back(fmt::format("{}={}", key, value));
-  return kObjectExists + (lacking.empty() ? "" : ", without its saved labels " + join(lacking, " "));
-}
-
+// kGone from any method: the plan has become void.
 class NamespaceRestore {
  public:
-  explicit NamespaceRestore(ObjectRestore restore) : restore_(std::move(restore)), run_(restore_.run) {}
+  NamespaceRestore(const Run& run, Request& request, StoredPlan& stored, std::shared_ptr<SavedState> state)
+      : run_(run), request_(request), stored_(stored), plan_(stored.plan), state_(std::move(state)) {}
 
-  rt::Task<Result<api::Json>> run() {
-    const volumes::OperationSpec& spec = restore_.spec;
-    MK_CO_ASSIGN(const api::Object present, co_await run_.find(kNamespaces, api::Key("", restore_.target)));
-    if (present && present.deleting())
-      co_return Error(Reason::kConflict, "the namespace " + restore_.target +
-                                             " is being deleted; repeat the command when it is gone");
-    const std::int64_t begun = present ? parse_int(present.annotation(kRestoringBackup)).value_or(0) : 0;
-    const Choice choice{spec.number, spec.until};
-    MK_CO_ASSIGN(SavedNamespace saved,
-                 co_await choose_saved_namespace(run_, spec.ns, choice, begun, restore_.request.notes));
-    if (!spec.skips_checks) MK_CO_TRY(check_target(present, saved.object));
-    if (restore_.request.is_withdrawn) co_return Error(Reason::kConflict, "the request was withdrawn");
-    restore_.request.has_begun = !restore_.request.is_dry_run;
-    restore_.manifest = std::move(saved.manifest);
-    restore_.state = std::move(saved.state);
-    restore_.has_created_target = !present || begun != 0;
-    if (!restore_.request.is_dry_run)
-      MK_CO_TRY(co_await (present ? continue_claim_restores(restore_) : create_target(saved.object)));
-    record(kNamespaces.qualified(), restore_.target,
-           present ? Restored{true, describe_existing(present, saved.object)} : Restored{});
-    MK_CO_TRY(co_await restore_all(std::move(saved.resources)));
-    if (restore_.has_created_target && report_.missing == 0 && !restore_.request.is_dry_run)
-      MK_CO_TRY(co_await finish_target());
-    report_.number = restore_.manifest.number;
-    report_.time = restore_.manifest.time;
-    report_.is_inconsistent = restore_.has_inconsistent_data;
-    co_return api::record::encode(report_);
+  // Takes all steps that can be taken now. Those that stay pending wait for the data of a claim.
+  rt::Task<Result<void>> carry_out() {
+    MK_CO_TRY(co_await prepare_target());
+    Prerequisites prerequisites(plan_.request);
+    std::string awaited, resource;
+    for (ObjectStep& step : plan_.steps) {
+      if (!step.is_pending()) continue;
+      if (request_.is_withdrawn)
+        co_return Error(Reason::kGone, "the job was cancelled; repeat the command to finish it");
+      if (step.resource != std::exchange(resource, step.resource))
+        MK_CO_TRY(co_await begin_resource(resource));
+      if (std::string why = prerequisites.why_waiting(step); !why.empty()) {
+        step.end(ObjectStep::Action::kMiss, std::move(why));
+      } else if (!awaited.empty() && needs_prerequisites(step) && !plan_.request.skips_checks) {
+        step.why = "it waits for " + awaited;
+      } else if (const auto taken = co_await take(step); !taken.ok()) {
+        step.end(ObjectStep::Action::kMiss, taken.error().message());
+      } else if (step.is_pending() && awaited.empty()) {
+        awaited = step.subject();
+        plan_.message = fmt::format("it waits for {}: {}", awaited, step.why);
+      }
+      prerequisites.note(step);
+      plan_.is_partial = plan_.is_partial || step.action == ObjectStep::Action::kMiss;
+    }
+    if (!awaited.empty()) co_return ok();
+    MK_CO_TRY(co_await attach_owners());
+    co_return co_await finish_target();
   }
 
  private:
-  enum class Pass { kObjects, kOwners };
+  api::Key target_key() const { return api::Key("", plan_.request.target()); }
 
-  rt::Task<Result<void>> create_target(api::Object saved) {
-    const api::corev1::Namespace old = saved;
-    api::Draft<api::corev1::Namespace> out;
-    out.metadata().name().set(restore_.target);
-    out.metadata().labels().set(old.metadata().labels());
-    out.metadata().annotations().set(old.metadata().annotations());
+  rt::Task<Result<api::Object>> read_saved(std::string resource, api::Key key) {
+    MK_CO_ASSIGN(api::Object out, co_await run_.blocking([state = state_, resource, key] {
+      return state->find(resource, key);
+    }));
+    if (!out) co_return Error(Reason::kNotFound, "the backup lacks it");
+    co_return out;
+  }
+
+  // The policy of an inert copy precedes every object that could run.
+  rt::Task<Result<void>> prepare_target() {
+    MK_CO_ASSIGN(const api::Object saved,
+                 co_await read_saved(kNamespaces.qualified(), api::Key("", plan_.request.ns)));
+    MK_CO_ASSIGN(api::Object present, co_await run_.find(kNamespaces, target_key()));
+    const bool is_planned = plan_.target_uid.empty()
+                                ? !present || present.annotation(kRestoredFrom) == saved.uid()
+                                : present && present.uid() == plan_.target_uid;
+    if (!is_planned || (present && present.deleting()))
+      co_return Error(Reason::kGone, "the namespace was deleted or created since the plan was made");
+    if (plan_.is_fresh && !(present && present.find_annotation(kRestoredFrom))) {
+      const api::Object wanted = with_saved_settings(present, saved);
+      MK_CO_ASSIGN(present, co_await (present ? run_.update(kNamespaces, wanted)
+                                              : run_.create(kNamespaces, "", wanted)));
+    }
+    if (plan_.target_uid.empty()) {
+      plan_.target_uid = present.uid();
+      MK_CO_TRY(co_await update_plan(run_, stored_));
+    }
+    if (!plan_.is_inert) co_return ok();
+    const auto isolated = co_await run_.create(kNetworkPolicies, plan_.request.target(), isolation_policy());
+    co_return isolated.ok() || isolated.error().is(Reason::kAlreadyExists) ? ok()
+                                                                           : Result<void>(isolated.error());
+  }
+
+  // What the owner has set since an undelete created the Namespace stays.
+  api::Object with_saved_settings(const api::Object& present, const api::Object& saved) const {
+    const api::corev1::Namespace old(saved);
+    api::Draft<api::corev1::Namespace> out(present ? api::corev1::Namespace(present)
+                                                   : api::corev1::Namespace());
+    out.metadata().name().set(plan_.request.target());
+    for (const auto& [key, value] : old.metadata().labels())
+      if (!present || !present.find_label(key)) out.metadata().labels()[key].set(value);
+    for (const auto& [key, value] : old.metadata().annotations())
+      if (!present || !present.find_annotation(key)) out.metadata().annotations()[key].set(value);
     out.metadata().annotations()[kRestoredFrom].set(saved.uid());
-    out.metadata().annotations()[kRestoringBackup].set(std::to_string(restore_.manifest.number));
-    MK_CO_TRY(co_await run_.create(kNamespaces, "", out.finish()));
+    out.metadata().annotations()[kRestoringBackup].set(std::to_string(plan_.number));
+    out.metadata().annotations()[kInertCopy].erase();
+    if (plan_.is_inert) out.metadata().annotations()[kInertCopy].set(std::to_string(plan_.number));
+    return out.finish();
+  }
+
+  // The stored plan forgets what is done, so an object that its owner deletes again does not return.
+  rt::Task<Result<void>> begin_resource(std::string resource) {
+    run_.show(std::move(resource));
+    // A step that has failed must hold back the others after a restart too, so the plan keeps it until then.
+    if (std::ranges::count(plan_.steps, ObjectStep::Action::kMiss, &ObjectStep::action) > missing_in_plan_)
+      MK_CO_TRY(co_await find_plan_object(run_, stored_));
+    else
+      MK_CO_TRY(co_await update_plan(run_, stored_));
     co_return ok();
   }
 
+  rt::Task<Result<void>> take(ObjectStep& step) {
+    using enum ObjectStep::Action;
+    if (step.action == kRestoreData) MK_CO_TRY(co_await begin_claim_data(run_, plan_, step));
+    if (step.action == kAwaitData)
+      co_return co_await await_claim_data(run_, plan_, step, request_.operations);
+    MK_CO_ASSIGN(const api::Object saved,
+                 co_await read_saved(step.resource, api::Key(plan_.request.ns, step.name)));
+    if (step.action == kRebind) co_return co_await rebind_claim(run_, step, saved);
+    MK_ASSERT(!plan_.is_inert || why_not_inert(step.resource, saved).empty());
+    MK_CO_ASSIGN(const api::Gvr resource, co_await served_.resource_for(run_, step.resource, saved));
+    co_return co_await restore_object(run_, plan_, step, resource, saved);
+  }
+
+  // An earlier attempt may have created an object whose owner has only come now.
+  rt::Task<Result<void>> attach_owners() {
+    const std::string ns = plan_.request.ns;
+    MK_CO_ASSIGN(const auto resources,
+                 co_await run_.blocking([state = state_, ns] { return state->resources_in(ns); }));
+    const bool waits_for_all = plan_.is_partial || plan_.is_inert;
+    for (const std::string& resource : in_restoring_order(resources))
+      for (std::string after;;) {
+        MK_CO_ASSIGN(const auto page, co_await run_.blocking([state = state_, resource, ns, after] {
+          return state->page(resource, ns, after);
+        }));
+        if (page.empty()) break;
+        after = page.back().name;
+        for (const SavedState::Saved& each : page) {
+          if (!each.object.ok()) continue;
+          const api::Key key(plan_.request.target(), each.name);
+          const auto owned =
+              co_await restore_owners(run_, served_, resource, key, *each.object, waits_for_all);
+          if (owned.ok()) continue;
+          plan_.steps.push_back({resource, each.name, ObjectStep::Action::kMiss,
+                                 "it lacks its owners: " + owned.error().message()});
+          plan_.is_partial = true;
+        }
+      }
+    co_return ok();
+  }
+
+  // A copy stays confined while anything is missing, because that may be one of its own policies.
   rt::Task<Result<void>> finish_target() {
+    MK_CO_ASSIGN(const api::Object present, co_await run_.find(kNamespaces, target_key()));
+    if (!present) co_return ok();
+    const bool is_confined = present.find_annotation(kInertCopy).has_value();
+    plan_.is_inert = is_confined && (plan_.is_inert || plan_.is_partial);
+    if (plan_.is_partial) co_return ok();
     api::Draft<api::corev1::Namespace> change;
     change.metadata().annotations()[kRestoringBackup].set_null();
-    MK_CO_TRY(co_await run_.merge(kNamespaces, api::Key("", restore_.target), change.patch()));
+    if (is_confined && !plan_.is_inert) {
+      const api::Key policy(plan_.request.target(), kIsolationPolicy);
+      MK_CO_TRY(client::ignore_not_found(co_await run_.server.admin.remove(kNetworkPolicies, policy, {})));
+      change.metadata().annotations()[kInertCopy].set_null();
+    }
+    MK_CO_TRY(co_await run_.merge(kNamespaces, target_key(), change.patch()));
     co_return ok();
   }
 
-  rt::Task<Result<void>> restore_all(std::set<std::string> resources) {
-    std::vector<std::string> ordered(resources.begin(), resources.end());
-    std::erase_if(ordered,
-                  [](const std::string& each) { return stage_of_resource(each) == ObjectStage::kNever; });
-    // The Secret of a token is deleted unless its ServiceAccount exists.
-    std::ranges::stable_sort(ordered, {}, [](const std::string& each) {
-      return std::pair(stage_of_resource(each), each != "serviceaccounts");
-    });
-    for (const std::string& resource : ordered) MK_CO_TRY(co_await walk(resource, Pass::kObjects));
-    if (restore_.request.is_dry_run) co_return ok();
-    for (const std::string& resource : ordered) MK_CO_TRY(co_await walk(resource, Pass::kOwners));
-    co_return ok();
-  }
-
-  rt::Task<Result<void>> walk(std::string resource, Pass pass) {
-    for (std::string after;;) {
-      run_.show(resource);
-      auto read = [state = restore_.state, resource, ns = restore_.spec.ns, after] {
-        return state->page(resource, ns, after);
-      };
-      MK_CO_ASSIGN(auto page, co_await run_.blocking(std::move(read)));
-      if (page.empty()) co_return ok();
-      after = page.back().name;
-      for (SavedState::Saved& each : page) {
-        if (restore_.request.is_withdrawn)
-          co_return Error(Reason::kConflict, "the job was cancelled; repeat the command to finish it");
-        if (pass == Pass::kObjects && !each.object.ok()) record(resource, each.name, each.object.error());
-        if (!each.object.ok()) continue;
-        const api::Object saved = std::move(*each.object);
-        if (pass == Pass::kObjects)
-          record(resource, each.name, co_await restore_one(resource, saved));
-        else if (auto owned = co_await attach_owners(resource, saved); !owned.ok())
-          record(resource, each.name, std::move(owned).error().wrap("it lacks its owners"));
-      }
-    }
-  }
-
-  rt::Task<Result<api::Gvr>> resource_of(api::Object saved) {
-    const api::Gvk type = api::parse_gvk(saved.api_version(), saved.kind());
-    if (!served_.contains(type)) served_.emplace(type, co_await serving_resource(run_, type));
-    co_return served_.at(type);
-  }
-
-  rt::Task<Result<Restored>> restore_one(std::string resource, api::Object saved) {
-    const ObjectStage stage = stage_of_resource(resource);
-    // A deleted claim stays while a pod uses it, and that pod's workload must not start on an empty one.
-    const bool was_in_use =
-        stage == ObjectStage::kClaims && saved.deleting() && api::controller_of(saved.json()) == nullptr;
-    if (std::string why = why_left_out(resource, saved, restore_.target); !why.empty() && !was_in_use)
-      co_return Restored{true, std::move(why)};
-    if (stage == ObjectStage::kClaims) co_return co_await restore_claim(restore_, saved);
-    MK_CO_ASSIGN(const api::Gvr served, co_await resource_of(saved));
-    if (served.qualified() != resource)
-      co_return Error(Reason::kConflict, "its kind now belongs to " + served.qualified());
-    const bool gives_access = stage >= ObjectStage::kCustom || served == api::resources::kRoleBindings;
-    std::string obstacle = gives_access && !first_missing_.empty() ? "it waits for " + first_missing_ : "";
-    if (obstacle.empty() && !restore_.spec.skips_checks) {
-      MK_CO_ASSIGN(obstacle, co_await why_host_path_differs(served, saved));
-    }
-    if (obstacle.empty() || restore_.spec.skips_checks)
-      co_return co_await restore_object(restore_, served, saved);
-    MK_CO_ASSIGN(const api::Object present,
-                 co_await run_.find(served, api::Key(restore_.target, std::string(saved.name()))));
-    if (present) co_return Restored{true, kObjectExists};
-    co_return Error(Reason::kConflict, obstacle);
-  }
-
-  // No backup has the files of a hostPath, so a workload must find those that it had, and a copy must not.
-  rt::Task<Result<std::string>> why_host_path_differs(api::Gvr resource, api::Object saved) {
-    using namespace api::places;
-    if (std::ranges::count(Site::sources(), resource) == 0) co_return "";
-    Site::Lists lists{{resource.resource, {saved}}};
-    if (const Site alone(lists);
-        alone.workloads().empty() ||
-        std::ranges::count(alone.workloads()[0].places, Place::Kind::kHostPath, &Place::kind) == 0)
-      co_return "";
-    for (const api::Gvr& each :
-         {kNamespaces, api::resources::kNodes, api::volume::kClaims, api::volume::kVolumes}) {
-      MK_CO_ASSIGN(auto items, co_await run_.list(each));
-      lists[each.resource] = std::move(items);
-    }
-    const Site site(std::move(lists));
-    const Workload& workload = site.workloads().front();
-    for (const Place& place : workload.places) {
-      if (place.kind != Place::Kind::kHostPath) continue;
-      if (place.is_written && restore_.target != saved.ns())
-        co_return fmt::format("it would write to the {} of the original; --skip-checks allows that",
-                              place.text());
-      if (const std::string node = site.stray_node(workload, place); !node.empty() && !place.is_opted_out)
-        co_return fmt::format(
-            "no backup has its {}, and it may start on node {} without those files; "
-            "--skip-checks allows that",
-            place.text(), node);
-      if (place.is_opted_out || workload.kind == "daemonset") continue;
-      const restic::JobItem question{.path = place.name};
-      for (const std::string& node :
-           place.is_written ? site.nodes_with(workload, place) : site.nodes_with_read(place)) {
-        const auto found = co_await run_.examine(node, {question});
-        // A directory that pods write to may always have been empty.
-        if (found.ok() && !found->front().real_path.empty() && !found->front().has_files &&
-            !(place.is_written && found->front().is_directory))
-          co_return fmt::format(
-              "no backup has its {}, and node {} has no files there; --skip-checks allows that", place.text(),
-              node);
-      }
-    }
-    co_return "";
-  }
-
-  rt::Task<Result<void>> attach_owners(std::string resource, api::Object saved) {
-    if (api::list(saved.json(), "metadata.ownerReferences").empty() ||
-        !why_left_out(resource, saved, restore_.target).empty())
-      co_return ok();
-    const auto served = co_await resource_of(saved);
-    if (!served.ok()) co_return ok();  // The first pass has reported it.
-    co_return co_await restore_owners(restore_, *served, saved, report_.missing > 0);
-  }
-
-  void record(const std::string& resource, const std::string& name, const Result<Restored>& result) {
-    const bool is_skipped = result.ok() && result->is_skipped;
-    if (!result.ok() && first_missing_.empty() && stage_of_resource(resource) <= ObjectStage::kRestrictions)
-      first_missing_ = resource + "/" + name;
-    if (++(!result.ok() ? report_.missing
-           : is_skipped ? report_.skipped
-                        : report_.restored) > kOutcomesListed)
-      return;
-    const std::string& why = result.ok() ? result->why : result.error().message();
-    report_.items.push_back({resource, name,
-                             !result.ok() ? kObjectMissing
-                             : is_skipped ? kObjectSkipped
-                                          : kObjectRestored,
-                             std::string(utf8_head(why, kReasonBytes))});
-  }
-
-  ObjectRestore restore_;
   const Run& run_;
-  ObjectReport report_;
-  std::map<api::Gvk, Result<api::Gvr>> served_;
-  // Without a claim, a Secret or a restriction, a workload could start on new data or unrestricted.
-  std::string first_missing_;
+  Request& request_;
+  StoredPlan& stored_;
+  NamespacePlan& plan_;
+  const std::shared_ptr<SavedState> state_;
+  const std::ptrdiff_t missing_in_plan_ =
+      std::ranges::count(plan_.steps, ObjectStep::Action::kMiss, &ObjectStep::action);
+  ServedResources served_;
 };
+
+bool has_pending_steps(const NamespacePlan& plan) {
+  return std::ranges::any_of(plan.steps, &ObjectStep::is_pending);
+}
+
+// Nobody reads a report here, so what is missing stays in the object, and is a finding.
+rt::Task<Result<void>> continue_plan(const Run& run, StoredPlan stored) {
+  NamespacePlan& plan = stored.plan;
+  Result<void> done = check_object_request(plan.request);
+  if (plan.cluster != run.server.files.cluster_id)
+    done = Error(Reason::kInvalid, "it is from before a restore of the cluster's state");
+  const bool is_valid = done.ok();
+  if (is_valid) {
+    const auto state = co_await open_planned_backup(run, plan);
+    Request unwatched;
+    done = state.ok() ? co_await NamespaceRestore(run, unwatched, stored, *state).carry_out()
+                      : Result<void>(state.error());
+  }
+  const auto missed = std::ranges::find(plan.steps, ObjectStep::Action::kMiss, &ObjectStep::action);
+  const bool has_ended = done.ok() ? !has_pending_steps(plan) : done.error().is(Reason::kGone);
+  if (has_ended && (!done.ok() || missed == plan.steps.end())) {
+    Log("node").info("the restore of a namespace has ended", "namespace", plan.request.target(), "backup",
+                     plan.number, "message", done.ok() ? "" : done.error().message());
+    co_return co_await remove_plan(run, stored);
+  }
+  if (!done.ok()) plan.message = done.error().message();
+  if (has_ended) plan.message = fmt::format("{} is missing: {}", missed->subject(), missed->why);
+  if (has_ended || !is_valid) plan.phase = NamespacePlan::Phase::kFailed;
+  co_return co_await update_plan(run, stored);
+}
 
 }  // namespace
 
-rt::Task<Result<api::Json>> restore_namespace(const Run& run, Status& status, Request& request) {
-  MK_CO_ASSIGN(auto spec, api::record::decode<volumes::OperationSpec>(request.body));
-  spec.type = volumes::OperationType::kRestore;
-  if (spec.to_ns == spec.ns) spec.to_ns.clear();
-  MK_CO_TRY(spec.check());
-  if (spec.ns.empty() || spec.in_place || !(spec.claim + spec.to_claim + spec.node).empty())
-    co_return Error(Reason::kInvalid, "objects are restored for a whole namespace, and never in place");
-  for (const std::string_view system : {"kube-system", "kube-public", "kube-node-lease"})
-    if (spec.ns == system || spec.to_ns == system)
-      co_return Error(
-          Reason::kInvalid,
-          fmt::format("the objects of {} are not restored, because they include the cluster's own state "
-                      "and credentials that may have been revoked",
-                      system));
-  const std::string target = spec.to_ns.empty() ? spec.ns : spec.to_ns;
-  NamespaceRestore restore({run, status, request, std::move(spec), target});
-  co_return co_await restore.run();
+rt::Task<Result<api::Json>> restore_namespace(const Run& run, Request& request) {
+  MK_CO_ASSIGN(ObjectRequest asked, api::record::decode<ObjectRequest>(request.body));
+  MK_CO_ASSIGN(Survey survey, co_await survey_namespace(run, std::move(asked)));
+  request.notes = std::move(survey.notes);
+  StoredPlan stored{"", std::move(survey.plan)};
+  NamespacePlan& plan = stored.plan;
+  if (!request.is_dry_run) {
+    if (request.is_withdrawn) co_return Error(Reason::kConflict, "the request was withdrawn");
+    request.has_begun = true;
+    MK_CO_ASSIGN(stored.uid, co_await store_plan(run, plan));
+    const auto done = co_await NamespaceRestore(run, request, stored, survey.state).carry_out();
+    // The command shows a failure, so only a plan that waits for data stays.
+    const auto settled =
+        co_await (done.ok() && has_pending_steps(plan) ? update_plan(run, stored) : remove_plan(run, stored));
+    MK_CO_TRY(done);
+    MK_CO_TRY(settled);
+    if (survey.space.is_pending()) survey.space.action = ObjectStep::Action::kDone;
+    (void)co_await collect_operations(run);  // The next job repeats it.
+  }
+  plan.steps.insert(plan.steps.begin(), survey.space);
+  ObjectReport report = report_of(plan, request.is_dry_run);
+  report.elsewhere = std::move(survey.elsewhere);
+  report.continues = !request.is_dry_run && has_pending_steps(plan);
+  co_return api::record::encode(report);
+}
+
+rt::Task<Result<void>> continue_namespace_restores(const Run& run) {
+  // Another server may have the destination.
+  if (run.server.options.backup_destinations.empty()) co_return ok();
+  MK_CO_ASSIGN(auto plans, co_await stored_plans(run));
+  Result<void> out;
+  for (StoredPlan& each : plans) {
+    if (each.plan.phase != NamespacePlan::Phase::kRunning) continue;
+    if (auto continued = co_await continue_plan(run, std::move(each)); !continued.ok())
+      out = std::move(continued);
+  }
+  co_return out;
 }
 
 }  // namespace mk::backup

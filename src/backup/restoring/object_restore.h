@@ -1,42 +1,35 @@
 #pragma once
 
-#include <memory>
+#include <map>
 #include <string>
 
-#include "jobs.h"
-#include "mk/backup/object_report.h"
-#include "restoring/saved_state.h"
+#include "restoring/namespace_plan.h"
+#include "run.h"
 
 // Restores single objects of a namespace.
 namespace mk::backup {
 
-// What the steps of a namespace's restore share.
-struct ObjectRestore {
-  const Run& run;
-  Status& status;
-  Request& request;
-  volumes::OperationSpec spec;
-  std::string target = {};          // the namespace that gets the objects
-  bool has_created_target = false;  // in this run, or in one that was interrupted
-  Manifest manifest = {};
-  std::shared_ptr<SavedState> state = {};
-  bool has_inconsistent_data = false, has_compared_claims = false;
+// Remembers the namespaced resource that serves each type now.
+class ServedResources {
+ public:
+  // kNotFound: the cluster does not serve the type.
+  rt::Task<Result<api::Gvr>> resource_of(const Run& run, api::Gvk type);
+  // The same for a saved object, whose resource must not have changed.
+  rt::Task<Result<api::Gvr>> resource_for(const Run& run, std::string resource, api::Object saved);
+
+ private:
+  std::map<api::Gvk, Result<api::Gvr>> known_;
 };
 
-// An error says why the object is missing.
-struct Restored {
-  bool is_skipped = false;
-  std::string why = {};
-};
-inline constexpr char kObjectExists[] = "it exists";
+// A controller creates this account as soon as the namespace exists, but without its settings.
+bool is_default_account(const ObjectStep& step);
 
-// Creates the object unless it exists.
-rt::Task<Result<Restored>> restore_object(const ObjectRestore& restore, api::Gvr resource, api::Object saved);
+// Carries out kCreate or kActivate, and ends the step. An error says why the object is missing.
+rt::Task<Result<void>> restore_object(const Run& run, const NamespacePlan& plan, ObjectStep& step,
+                                      api::Gvr resource, api::Object saved);
 // Gives an object that a restore has created those of its owners that exist. With `waits_for_all`, it changes
 // nothing while one is missing.
-rt::Task<Result<void>> restore_owners(const ObjectRestore& restore, api::Gvr resource, api::Object saved,
-                                      bool waits_for_all);
-// The namespaced resource that serves objects of this type now. kNotFound: there is none.
-rt::Task<Result<api::Gvr>> serving_resource(const Run& run, api::Gvk type);
+rt::Task<Result<void>> restore_owners(const Run& run, ServedResources& served, std::string resource_name,
+                                      api::Key key, api::Object saved, bool waits_for_all);
 
 }  // namespace mk::backup

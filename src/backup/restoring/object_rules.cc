@@ -6,6 +6,7 @@
 
 #include "mk/api/pods.h"
 #include "mk/api/resource.h"
+#include "mk/base/strings.h"
 
 namespace mk::backup {
 namespace {
@@ -29,15 +30,6 @@ void erase_keys(api::Json& object, std::string_view map, std::initializer_list<s
   std::size_t erased = 0;
   for (const std::string_view key : keys) erased += rest.erase(key);
   if (erased > 0) api::set(object, map, std::move(rest));
-}
-
-void renew_service(api::Json& out, const api::Object& saved, bool is_copy) {
-  if (api::str(out, "spec.clusterIP") != "None") erase_keys(out, "spec", {"clusterIP", "clusterIPs"});
-  if (is_copy || !has_author(saved, "healthCheckNodePort")) api::erase(out, "spec.healthCheckNodePort");
-  api::JsonArray ports = api::list(out, "spec.ports");
-  if (ports.empty() || (!is_copy && has_author(saved, "nodePort"))) return;
-  for (api::Json& port : ports) api::erase(port, "nodePort");
-  api::set(out, "spec.ports", std::move(ports));
 }
 
 void renew_job(api::Json& out) {
@@ -91,6 +83,58 @@ ObjectStage stage_of_resource(std::string_view resource) {
   return is_builtin ? kServices : kCustom;
 }
 
+std::vector<std::string> in_restoring_order(const std::set<std::string>& resources) {
+  std::vector<std::string> out(resources.begin(), resources.end());
+  std::erase_if(out, [](const std::string& each) { return stage_of_resource(each) == ObjectStage::kNever; });
+  // The Secret of a token is deleted unless its ServiceAccount exists.
+  std::ranges::stable_sort(out, {}, [](const std::string& each) {
+    return std::pair(stage_of_resource(each), each != "serviceaccounts");
+  });
+  return out;
+}
+
+ObjectEffect effect_of(std::string_view resource, const api::Object& saved) {
+  if (stage_of_resource(resource) == ObjectStage::kWorkloads) return ObjectEffect::kRuns;
+  const bool is_passive =
+      is_among(resource, {"configmaps", "secrets", "serviceaccounts", "persistentvolumeclaims", "limitranges",
+                          "resourcequotas", "podtemplates", "poddisruptionbudgets.policy"}) ||
+      (resource == "services" && !is_published_service(saved));
+  return is_passive ? ObjectEffect::kNone : ObjectEffect::kOpens;
+}
+
+bool is_published_service(const api::Object& service) {
+  return is_among(api::str(service.json(), "spec.type"), {"NodePort", "LoadBalancer"}) ||
+         !api::list(service.json(), "spec.externalIPs").empty();
+}
+
+bool is_suspended_by_restore(std::string_view resource, const api::Object& saved) {
+  return resource == "jobs.batch" && !api::flag(saved.json(), "spec.suspend");
+}
+
+bool starts_at_once(std::string_view resource, const api::Object& workload) {
+  const api::Json* replicas = api::object(workload.json(), "spec").if_contains("replicas");
+  const bool is_stopped =
+      api::flag(workload.json(), "spec.suspend") || (replicas != nullptr && *replicas == 0);
+  return resource != "jobs.batch" && !is_stopped;
+}
+
+bool has_controller(const api::Object& object) {
+  return api::controller_of(object.json()) != nullptr;
+}
+
+bool is_named_by(std::string_view word, std::string_view resource, const api::Object& saved) {
+  const std::size_t slash = word.find('/');
+  if (slash == std::string_view::npos || word.substr(slash + 1) != saved.name()) return false;
+  const std::size_t dot = std::min(resource.find('.'), resource.size());
+  std::vector<std::string> spellings{std::string(resource.substr(0, dot)), to_lower(saved.kind())};
+  if (const auto* builtin = api::find_builtin(api::parse_gvk(saved.api_version(), saved.kind())))
+    spellings.insert(spellings.end(), builtin->short_names.begin(), builtin->short_names.end());
+  const std::string kind = to_lower(word.substr(0, slash));
+  return std::ranges::any_of(spellings, [&](const std::string& each) {
+    return kind == each || kind == each + std::string(resource.substr(dot));
+  });
+}
+
 std::string why_left_out(std::string_view resource, const api::Object& saved, std::string_view ns) {
   const api::Json& json = saved.json();
   const api::Json* controller = api::controller_of(json);
@@ -109,7 +153,7 @@ std::string why_left_out(std::string_view resource, const api::Object& saved, st
     return "its node creates it";
   if ((resource == "pods" && api::has_ended(saved)) || (resource == "jobs.batch" && has_job_ended(json)))
     return "it had ended";
-  if (resource == "pods" && api::str(json, "spec.restartPolicy") == "Never")
+  if (resource == "pods" && is_among(api::str(json, "spec.restartPolicy"), {"Never", "OnFailure"}))
     return "it runs only once, and may have done its work";
   if (resource == "helmcharts.helm.cattle.io" && ns != saved.ns() &&
       api::object(json, "spec").contains("targetNamespace"))
@@ -124,8 +168,13 @@ api::Json renewed_object(std::string_view resource, const api::Object& saved, co
              {"uid", "resourceVersion", "generation", "creationTimestamp", "deletionTimestamp",
               "deletionGracePeriodSeconds", "selfLink", "ownerReferences", "managedFields"});
   api::set(out, "metadata.namespace", api::text(ns));
-  if (resource == "services") renew_service(out, saved, ns != saved.ns());
   if (resource == "jobs.batch") renew_job(out);
+  if (is_suspended_by_restore(resource, saved)) {
+    api::JsonObject annotations = api::object(out, "metadata.annotations");
+    annotations["mk.io/suspended-by-restore"] = "true";
+    api::set(out, "metadata.annotations", std::move(annotations));
+    api::set(out, "spec.suspend", true);
+  }
   if (resource == "rolebindings.rbac.authorization.k8s.io") renew_subjects(out, saved.ns(), ns);
   if (resource == "pods") {
     erase_keys(out, "spec", {"priority", "ephemeralContainers"});

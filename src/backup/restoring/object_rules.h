@@ -1,7 +1,9 @@
 #pragma once
 
+#include <set>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "mk/api/object.h"
 
@@ -19,6 +21,26 @@ enum class ObjectStage {
   kWorkloads,
 };
 ObjectStage stage_of_resource(std::string_view resource);
+// Without those that are never restored.
+std::vector<std::string> in_restoring_order(const std::set<std::string>& resources);
+
+// What the creation of an object does to the cluster. Only the kinds that are known to be passive have none.
+enum class ObjectEffect {
+  kNone,
+  kOpens,  // It gives rights or traffic, or a controller acts on it.
+  kRuns,
+};
+ObjectEffect effect_of(std::string_view resource, const api::Object& saved);
+bool is_published_service(const api::Object& service);
+// A Job that had not ended in the backup may have ended since.
+bool is_suspended_by_restore(std::string_view resource, const api::Object& saved);
+bool starts_at_once(std::string_view resource, const api::Object& workload);
+
+bool has_controller(const api::Object& object);
+// The word is KIND/NAME, with the kind as kubectl or a report spells it.
+bool is_named_by(std::string_view word, std::string_view resource, const api::Object& saved);
+
+inline constexpr char kObjectExists[] = "it exists";
 
 // Why the object is left out on purpose, or "". `ns` is the namespace that would get it.
 std::string why_left_out(std::string_view resource, const api::Object& saved, std::string_view ns);

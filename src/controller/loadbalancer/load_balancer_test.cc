@@ -186,6 +186,17 @@ TEST_CASE("a load balancer keeps its address of the pool, and no other has it me
   CHECK(addresses(world, "next") == "10.0.1.2 ");
 }
 
+TEST_CASE("a restored load balancer gets its former address if that is free") {
+  World world(with_pool({"10.0.1.1-10.0.1.3"}));
+  for (const std::string name : {"first", "second"})
+    world.put(kServices, ("{metadata: {namespace: default, name: " + name +
+                          ", annotations: {mk.io/former-addresses: 10.0.1.3}}, "
+                          "spec: {type: LoadBalancer, ports: [{port: 80, protocol: TCP}]}}")
+                             .c_str());
+  CHECK(addresses(world, "first") == "10.0.1.3 ");
+  CHECK(addresses(world, "second") == "10.0.1.1 ");
+}
+
 TEST_CASE("a load balancer may choose its address") {
   World world(with_pool({"10.0.1.4/30", "fd00::8/126"}));
   add_service(world, "spec", "80", ", loadBalancerIP: 10.0.1.6");

@@ -45,11 +45,11 @@ class Pool {
           owners_.emplace(*address, Owner{"node " + std::string(node.name())});
   }
 
-  // What it has already, whoever gave it.
-  void keep(const Object& service) {
+  // Reserves those of these addresses that are free.
+  void keep(const Object& service, const std::vector<std::string>& addresses) {
     if (corev1::Service(service).spec().type() != corev1::ServiceType::kLoadBalancer) return;
     const Owner self = owner_of(service);
-    for (const auto& text : api::load_balancer_ips(service))
+    for (const auto& text : addresses)
       if (const auto address = IpAddress::parse(text);
           address && has(*address) && conflict(self, *address).empty())
         owners_.emplace(*address, self);
@@ -160,8 +160,13 @@ std::map<std::string, Assignment> assign_from_pool(std::vector<Object> services,
                                                    const std::vector<Object>& nodes,
                                                    const std::vector<IpSpan>& pool_spans) {
   Pool pool(pool_spans, nodes);
-  for (const Object& service : services) pool.keep(service);
+  // A Service keeps what it has, whoever gave it. A restored one then gets what it had.
+  for (const Object& service : services) pool.keep(service, api::load_balancer_ips(service));
   put_in_turn(services);
+  for (const Object& service : services)
+    if (const auto former = split(service.annotation(api::kFormerAddressesAnnotation), ',');
+        former.size() <= 2 && api::load_balancer_ips(service).empty())
+      pool.keep(service, {former.begin(), former.end()});
   std::map<std::string, Assignment> out;
   for (const Object& service : services) out.emplace(service.key().str(), pool.choose(service));
   return out;

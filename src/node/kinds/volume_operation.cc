@@ -41,6 +41,32 @@ constexpr const char* kVolumeOperation = R"(
               description: The phase, the conditions Complete and Failed, and the plan and the stage of each volume.
               type: object
               x-kubernetes-preserve-unknown-fields: true
+- apiVersion: apiextensions.k8s.io/v1
+  kind: CustomResourceDefinition
+  metadata: {name: namespacerestores.storage.mk.io}
+  spec:
+    group: storage.mk.io
+    names: {kind: NamespaceRestore, listKind: NamespaceRestoreList, plural: namespacerestores, singular: namespacerestore}
+    scope: Cluster
+    versions:
+    - name: v1
+      served: true
+      storage: true
+      additionalPrinterColumns:
+      - {name: Backup, type: integer, jsonPath: .spec.backup}
+      - {name: Phase, type: string, jsonPath: .spec.phase}
+      - {name: Age, type: date, jsonPath: .metadata.creationTimestamp}
+      - {name: Message, type: string, jsonPath: .spec.message}
+      schema:
+        openAPIV3Schema:
+          description: The unfinished restore of a namespace. mk creates the object, and deleting it cancels the restore.
+          type: object
+          required: [spec]
+          properties:
+            spec:
+              description: The request, its backup, and the steps that remain.
+              type: object
+              x-kubernetes-preserve-unknown-fields: true
 )";
 
 }  // namespace

@@ -263,6 +263,7 @@ core:
            maxExpirationSeconds: 3600, stubPKCS10Request: <DER request>}
   - {apiVersion: storagemigration.k8s.io/v1, kind: StorageVersionMigration, spec: {resource: {resource: podtemplates}}}
   - {apiVersion: storage.mk.io/v1, kind: VolumeOperation, spec: {type: Move, namespace: default, claim: a, node: b}}
+  - {apiVersion: storage.mk.io/v1, kind: NamespaceRestore, spec: {phase: Running, backup: 1, request: {namespace: a}}}
   - {apiVersion: images.mk.io/v1, kind: PushedImage, spec: {image: "docker.io/library/a:v1", time: "2027-01-01T00:00:00Z", user: a,
        manifests: ["sha256:0000000000000000000000000000000000000000000000000000000000000000"]}}
   - {apiVersion: upgrade.mk.io/v1, kind: Plan, spec: {version: v1.37.3+mk.9, url: "https://10.99.0.1:18080/", concurrency: 1}}

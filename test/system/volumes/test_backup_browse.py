@@ -88,7 +88,7 @@ class Browsing(BackupCase):
                        "kubectl create clusterrolebinding reader --clusterrole=reader --serviceaccount=default:tenant")
         tenant = cluster.client(cluster.credentials().with_token(shell(cluster, "kubectl create token tenant").stdout.strip()))
         self.addCleanup(tenant.close)
-        for verb in ("read", "read-next", "read-close", "restore-objects", "plan-restore-objects"):
+        for verb in ("read", "read-next", "read-close", "restore-namespace", "plan-restore-namespace"):
             tenant.expect(403, "POST", "/mk/v1/backup/" + verb, {"verb": "history", "namespace": "default", "claim": "db"})
         tenant.expect(404, "GET", "/mk/v1/backup/read", {"verb": "history", "namespace": "default", "claim": "db"})
 

@@ -3,6 +3,7 @@
 import json
 import os
 import pathlib
+import re
 import subprocess
 
 from lab import fixture
@@ -14,6 +15,7 @@ from lab.wait import eventually
 ARCHIVE = pathlib.Path(__file__).parents[1] / "released" / "backup-1.tar.xz"
 ENFORCE = "pod-security.kubernetes.io/enforce"
 DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
+PLANS = "/apis/storage.mk.io/v1/namespacerestores"
 DATABASE = {"metadata": {"name": "databases.shop.example"}, "spec": {
     "group": "shop.example", "scope": "Namespaced", "names": {"plural": "databases", "kind": "Database"},
     "versions": [{"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": {
@@ -91,17 +93,16 @@ class DeletedNamespace(ObjectCase):
         self.assertEqual(cluster.pods("shop"), [])
         self.apply_prices(cluster, "2")
         self.back_up(cluster, 1)
+        self.assertIn("the restore of namespace shop uses backup 1", self.refusal(cluster, "mk backup delete 1"))
+        cluster.wait_finding("RestoreWaiting", "namespace shop")
         cluster.kill()
         for repository in (destination / "away").iterdir():
             (destination / "volumes").mkdir(exist_ok=True)
             repository.rename(destination / "volumes" / repository.name)
         cluster.start().with_node()
-        done = shell(cluster, section_blocks("recovery.md", "Restoring a deleted namespace")[0]).stdout
-        for line in ("would restore deployments.apps/db\n", "\nrestored deployments.apps/db\n", "\nrestored pods/bare\n",
-                     "\nrestored jobs.batch/later\n", "\nskipped configmaps/prices: it exists\n", "\nbackup 1 of"):
-            self.assertIn(line, done)
-
         api = cluster.api
+        eventually(lambda: not api.get(PLANS)["items"], 120, "the server finishes the stored plan")
+        self.assertEqual([api.get(at("pods/bare"))["kind"], api.get(at("jobs/later", group="batch"))["kind"]], ["Pod", "Job"])
         self.assertEqual(cluster.exec("shop", self.ready_pod(cluster, "db", "shop"), "cat", "/db/file").stdout, "sales")
         secret, owner = api.get(at("secrets/login")), api.get(at("databases/db", group="shop.example"))
         self.assertEqual((secret["data"], owner["size"]), ({"word": "c2VzYW1l"}, 3))
@@ -121,7 +122,7 @@ class DeletedNamespace(ObjectCase):
         self.back_up(cluster)
         self.restore(cluster, "--number 1 --to-namespace copy")
         self.assertEqual((self.path(cluster, "db", "copy") / "file").read_text(), "sales")
-        self.assertNotEqual(api.get(at("services/db", "copy"))["spec"]["ports"][0]["nodePort"], 30777)
+        self.assertNotIn("nodePort", api.get(at("services/db", "copy"))["spec"]["ports"][0])
         binding = api.get(at("rolebindings/view", "copy", "rbac.authorization.k8s.io"))
         self.assertEqual(binding["subjects"][0]["namespace"], "copy")
         for flags, why in (("shop --number 1 --to-namespace default", "would get access to it"), ("kube-system", "revoked"),
@@ -132,6 +133,79 @@ class DeletedNamespace(ObjectCase):
 @long
 class DeletedNamespaceWithNewestRestic(DeletedNamespace):
     restic = staticmethod(newest_restic)
+
+
+class Copy(ObjectCase):
+    def test_it_is_inert_until_it_is_activated(self):
+        cluster = self.site(self.directory())
+        api, serve = cluster.api, ["sh", "-c", "echo shop > /tmp/index.html; exec httpd -f -p 8080 -h /tmp"]
+        cluster.mk_kubectl("create", "namespace", "shop")
+        api.create(at("deployments", group="apps"),
+                   fixture.deployment("web", 1, serve, ports=[{"containerPort": 8080, "hostPort": 18080}]))
+        shell(cluster, """kubectl -n shop create service loadbalancer web --tcp 8081:8080
+                          kubectl -n shop create ingress web --rule 'shop.example/*=web:8081'
+                          kubectl -n shop create cronjob report --image none --schedule '0 0 30 2 *'""")
+        api.create(at("networkpolicies", group="networking.k8s.io"), {"metadata": {"name": "open"}, "spec": {
+            "podSelector": {}, "policyTypes": ["Egress"], "egress": [{}]}})
+        self.ready_pod(cluster, "web", "shop")
+        self.back_up(cluster)
+        self.assert_results(self.restore(cluster, "--to-namespace copy"), {
+            "deployments/web": "restored", "services/web": "restored", "ingresses/web": "skipped: an inert copy",
+            "cronjobs/report": "skipped: an inert copy", "networkpolicies/open": "skipped: an inert copy"})
+
+        def reaches(host):
+            pod = self.ready_pod(cluster, "web", "copy")
+            done = cluster.exec("copy", pod, "timeout", "2", "wget", "-qO-", f"http://{host}:8081", check=False)
+            return done.stdout == "shop\n"
+
+        eventually(lambda: reaches("web.copy"), 30, "the copy's own Service")
+        self.assertFalse(reaches("web.shop"))
+        self.assertEqual(api.get(at("services/web", "copy"))["spec"]["type"], "ClusterIP")
+        cluster.mk_kubectl("-n", "shop", "patch", "deployment", "web", "--type=json", "-p", json.dumps(
+            [{"op": "remove", "path": "/spec/template/spec/containers/0/ports"}]))
+        self.assert_results(self.restore(cluster, "--to-namespace copy --activate"), {
+            "deployments/web": "restored", "services/web": "restored", "ingresses/web": "restored",
+            "cronjobs/report": "restored", "networkpolicies/open": "restored"})
+        self.assertEqual(api.get(at("services/web", "copy"))["spec"]["type"], "LoadBalancer")
+        self.assertIn('"hostPort": 18080', json.dumps(api.get(at("deployments/web", "copy", "apps"))["spec"]))
+        eventually(lambda: reaches("web.shop"), 60, "the original's Service")
+
+
+class ExistingNamespace(ObjectCase):
+    def test_a_workload_and_a_taken_port_need_consent_and_what_is_missing_is_named(self):
+        cluster = self.machine({"backup-destination": self.directory(), "backup-schedule-cron": ""})
+        cluster.agent = False
+        shell(cluster.start(), """kubectl create namespace shop
+            kubectl -n shop create deployment till --image none; kubectl -n shop create deployment web --image none
+            kubectl -n shop create configmap prices; kubectl -n shop create service nodeport web --tcp 80 --node-port 30777
+            mk backup now; kubectl -n shop delete deployment till; mk backup now
+            kubectl -n shop delete deployment/web configmap/prices service/web
+            kubectl create service nodeport other --tcp 80 --node-port 30777""")
+        restore = "mk backup restore --namespace shop --with-objects"
+        said = self.refusal(cluster, restore)
+        for line in ("\nrestored configmaps/prices\n", "NOT restored deployments.apps/web: it is a workload",
+                     "NOT restored services/web: the Service default/other has its node port 30777",
+                     "still missing: deployments.apps/till; backup 1 has it"):
+            self.assertIn(line, said)
+        self.assertEqual(cluster.api.get(at("deployments", group="apps"))["items"], [])
+        self.assertIn("no longer the one", self.refusal(cluster, restore + " --plan 2-00000000"))
+        self.assert_results(self.restore(cluster, re.search(r"--plan [\w-]+", said)[0]), {
+            "deployments/web": "restored", "services/web": "restored: the Service default/other"})
+        self.assert_results(self.restore(cluster, "--object deploy/till"), {"deployments/till": "restored"})
+
+        shell(cluster, "kubectl delete namespace shop; kubectl delete service other")
+        done = shell(cluster, section_blocks("recovery.md", "Restoring a deleted namespace")[0]).stdout
+        for line in ("These would start to run: deployments.apps/web\n", "\nrestored services/web\n", "\nbackup 2 of"):
+            self.assertIn(line, done)
+
+    def test_only_an_administrator_reads_or_writes_plans(self):
+        cluster = self.machine({})
+        cluster.agent = False
+        shell(cluster.start(), "kubectl create clusterrolebinding tenant --clusterrole admin --user tenant")
+        eventually(lambda: cluster.api.get(PLANS))
+        for user in ({"Impersonate-User": "tenant"}, {"Impersonate-User": "system:node:a", "Impersonate-Group": "system:nodes"}):
+            for method in ("GET", "POST", "DELETE"):
+                self.assertEqual(cluster.api.request(method, PLANS, {}, headers=user).status, 403, (user, method))
 
 
 class NothingToRestore(ObjectCase):
@@ -168,7 +242,8 @@ class OtherCases(ObjectCase):
         self.assertEqual(len(cluster.api.get(at("configmaps"))["items"]), 121)
         cluster.api.create(DEFINITIONS, DATABASE)
         shell(cluster, "kubectl wait --for=condition=Established crd/databases.shop.example")
-        self.assert_results(self.restore(cluster), {"databases/db": "restored", "configmaps/map-119": "skipped"})
+        self.assert_results(self.restore(cluster, "--object database/db"),
+                            {"databases/db": "restored", "configmaps/map-119": "skipped"})
 
     def test_a_claim_gets_its_data_or_its_volume_and_is_empty_only_if_it_was_meant_to_be(self):
         cluster = self.site(self.directory())
@@ -185,12 +260,12 @@ class OtherCases(ObjectCase):
         shell(cluster, "mk backup now", check=False)
         shell(cluster, "kubectl delete namespace shop; kubectl delete pv lost; kubectl create namespace shop")
         cluster.api.create(CLAIMS.format("shop"), claim("db"))
-        self.assert_results(self.restore(cluster, exit_code=1), {
+        self.assert_results(self.restore(cluster, "--object deployment/db", 1), {
             "persistentvolumeclaims/db": "restored: its data", "persistentvolumeclaims/cache": "restored: it starts empty",
             "persistentvolumeclaims/kept": "restored: it gets its retained", "persistentvolumeclaims/pending": "restored",
             "persistentvolumeclaims/lost": "missing: the backup lacks its data", "deployments/db": "missing: it waits"})
         shell(cluster, "kubectl -n shop wait --for=jsonpath={.status.phase}=Bound pvc/kept")
-        self.assert_results(self.restore(cluster, "--skip-checks", 1), {"deployments/db": "restored"})
+        self.assert_results(self.restore(cluster, "--object deployment/db --skip-checks", 1), {"deployments/db": "restored"})
         self.assertEqual(cluster.exec("shop", self.ready_pod(cluster, "db", "shop"), "cat", "/db/file").stdout, "sales")
 
     def test_another_cluster_gets_a_namespace_from_the_backup_of_a_release(self):

@@ -305,7 +305,7 @@ class Mounts(BackupCase):
         self.assertIn(f"its hostPath {app}/photos", shell(cluster, "mk backup now").stdout)
         self.assertEqual((state(cluster), data_of(cluster, "album")["state"]), ("Incomplete", "NotSaved"))
         cluster.api.delete(DEPLOYMENTS + "/album")
-        shell(cluster, "mk backup restore --namespace default --with-objects")
+        shell(cluster, "mk backup restore --namespace default --with-objects --object deployment/album")
         self.assertIn("album", [each["metadata"]["name"] for each in cluster.api.get(DEPLOYMENTS)["items"]])
 
     def test_pods_wait_for_one_that_a_restore_could_not_bring_back(self):

@@ -1,0 +1,146 @@
+#include "restoring/namespace_plan.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "mk/api/record.h"
+#include "mk/base/strings.h"
+#include "mk/base/utf8.h"
+#include "mk/pki/certificate.h"
+
+namespace mk::backup {
+namespace {
+
+using Action = ObjectStep::Action;
+
+bool is_prerequisite(const ObjectStep& step) {
+  return stage_of_resource(step.resource) <= ObjectStage::kRestrictions;
+}
+
+// A named workload also gets what it may need. Those objects then count as named.
+void leave_out_unnamed(NamespacePlan& plan, std::vector<Candidate>& candidates) {
+  const bool names_workload = std::ranges::any_of(
+      candidates, [](const Candidate& each) { return each.is_named && each.effect == ObjectEffect::kRuns; });
+  for (Candidate& each : candidates) {
+    each.is_named = each.is_named || (names_workload && is_prerequisite(each.step));
+    if (each.is_named || each.step.action == Action::kSkip) continue;
+    each.step.end(Action::kSkip, "it was not named");
+    plan.is_partial = true;
+  }
+}
+
+// A copy is whole without its routes and schedules, but not without one of its programs.
+void leave_out_active(std::vector<Candidate>& candidates) {
+  for (Candidate& each : candidates) {
+    if (each.step.action == Action::kActivate) each.step.end(Action::kSkip, kObjectExists);
+    if (each.step.action == Action::kSkip || each.not_inert.empty()) continue;
+    const bool is_program = each.effect == ObjectEffect::kRuns && each.step.resource != "cronjobs.batch";
+    each.step.end(is_program ? Action::kMiss : Action::kSkip, each.not_inert);
+  }
+}
+
+// Why the owner must have seen the object in a plan, or "".
+std::string why_consent_is_needed(const NamespacePlan& plan, const Candidate& each) {
+  if (!each.step.is_pending() || each.step.action == Action::kActivate) return "";
+  if (!each.conflict.empty() && !plan.request.skips_checks) return each.conflict;
+  // The copy's own plan has listed what it left out.
+  const bool was_left_out = plan.request.activates && !each.not_inert.empty();
+  if (plan.is_fresh || each.is_named || was_left_out || each.effect == ObjectEffect::kNone) return "";
+  return each.effect == ObjectEffect::kRuns ? "it is a workload, and may have been deleted on purpose"
+                                            : "it gives access or acts, and may have been deleted on purpose";
+}
+
+// The text does not depend on the objects that need no consent, so it stays valid when those are restored.
+std::string consent_for(const NamespacePlan& plan, const std::vector<Candidate>& candidates) {
+  constexpr std::size_t kDigestBytes = 4;
+  std::string listed;
+  for (const Candidate& each : candidates)
+    if (!why_consent_is_needed(plan, each).empty())
+      listed += fmt::format("{} {}\n", each.step.subject(), join(each.step.given_up, ","));
+  if (listed.empty()) return "";
+  const std::string digest = pki::sha256(fmt::format("{} {}\n{}", plan.request.target(), plan.time, listed));
+  return fmt::format("{}-{}", plan.number, hex(digest.substr(0, kDigestBytes)));
+}
+
+}  // namespace
+
+void ObjectStep::end(Action outcome, std::string reason) {
+  action = outcome;
+  why = std::move(reason);
+}
+
+Result<NamespacePlan> plan_objects(NamespacePlan plan, std::vector<Candidate> candidates) {
+  const ObjectRequest& request = plan.request;
+  if (!request.objects.empty()) leave_out_unnamed(plan, candidates);
+  if (plan.is_inert) leave_out_active(candidates);
+  const std::string consent = consent_for(plan, candidates);
+  if (!consent.empty() && !request.plan.empty() && request.plan != consent)
+    return Error(Reason::kConflict,
+                 "the plan is no longer the one that --plan names. Nothing was changed; --dry-run without "
+                 "--plan shows the present one");
+  if (request.plan != consent) plan.consent = consent;
+
+  // A Service that needs new addresses comes last, so that it takes none of another saved Service.
+  std::ranges::stable_sort(candidates, {}, [](const Candidate& each) {
+    return std::pair(stage_of_resource(each.step.resource), !each.conflict.empty());
+  });
+  Prerequisites prerequisites(request);
+  std::size_t bytes = 0;
+  for (Candidate& each : candidates) {
+    ObjectStep& step = each.step;
+    const auto miss_if = [&step](std::string why) {
+      if (step.is_pending() && !why.empty()) step.end(Action::kMiss, std::move(why));
+    };
+    if (!plan.consent.empty()) miss_if(why_consent_is_needed(plan, each));
+    miss_if(prerequisites.why_waiting(step));
+    if (!request.skips_checks) miss_if(each.obstacle);
+    if (step.is_pending()) bytes += api::to_json(api::record::encode(step)).size() + 1;
+    if (bytes > kPlanBytesMax) miss_if("a plan has at most 1 MB; repeat the command");
+    if (step.is_pending() && !each.conflict.empty()) step.why = each.conflict + ", so it gets another";
+    prerequisites.note(step);
+    plan.is_partial = plan.is_partial || step.action == Action::kMiss;
+    plan.steps.push_back(std::move(step));
+  }
+  return plan;
+}
+
+std::int64_t backup_of_consent(std::string_view consent) {
+  const std::size_t dash = consent.find('-');
+  return dash == std::string_view::npos ? 0 : parse_int(consent.substr(0, dash)).value_or(0);
+}
+
+void Prerequisites::note(const ObjectStep& step) {
+  if (first_missing_.empty() && step.action == Action::kMiss && is_prerequisite(step))
+    first_missing_ = step.subject();
+}
+
+std::string Prerequisites::why_waiting(const ObjectStep& step) const {
+  const bool waits = !is_waived_ && !first_missing_.empty() && needs_prerequisites(step);
+  return waits ? "it waits for " + first_missing_ : "";
+}
+
+bool needs_prerequisites(const ObjectStep& step) {
+  return stage_of_resource(step.resource) >= ObjectStage::kCustom ||
+         step.resource == api::resources::kRoleBindings.qualified();
+}
+
+ObjectReport report_of(const NamespacePlan& plan, bool is_dry_run) {
+  constexpr std::int64_t kOutcomesListed = 2000;  // of each result
+  constexpr std::size_t kReasonBytes = 500;
+  ObjectReport out{.number = plan.number, .time = plan.time, .plan = plan.consent, .is_inert = plan.is_inert};
+  for (const ObjectStep& step : plan.steps) {
+    const bool is_restored = step.action == Action::kDone || (step.is_pending() && is_dry_run);
+    auto [count, result] = std::pair(&out.missing, std::string_view(kObjectMissing));
+    if (is_restored) std::tie(count, result) = std::pair(&out.restored, kObjectRestored);
+    if (step.action == Action::kSkip) std::tie(count, result) = std::pair(&out.skipped, kObjectSkipped);
+    out.is_inconsistent = out.is_inconsistent || (is_restored && !step.volume.inconsistency.empty());
+    if (++*count > kOutcomesListed) continue;
+    out.items.push_back({step.resource, step.name, std::string(result),
+                         std::string(utf8_head(step.why, kReasonBytes)), is_restored && step.starts});
+  }
+  return out;
+}
+
+}  // namespace mk::backup
