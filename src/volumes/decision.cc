@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "mk/base/assert.h"
 #include "mk/volumes/choice.h"
 
 namespace mk::volumes {
@@ -158,6 +159,18 @@ Step forward_step(const Operation& operation, const std::vector<Observed>& volum
   return {Action::kEnd, i, "", ended_hold(volumes[i].hold)};
 }
 
+// The invariants of README.md for the steps that exchange or give up data.
+void assert_data_is_safe(const Operation& operation, const std::vector<Observed>& volumes, const Step& step) {
+  if (step.action != Action::kSwitch && step.action != Action::kDiscardSource) return;
+  const Observed& volume = volumes[step.item];
+  MK_ASSERT(operation.status.is_committed());
+  MK_ASSERT(volume.exists && volume.hold.uid == operation.uid);
+  MK_ASSERT(common_stage(operation.status) >=
+            (step.action == Action::kSwitch ? Stage::kVerified : Stage::kReleased));
+  // No pod starts before the exchange, and only a move has a source.
+  MK_ASSERT(step.action == Action::kSwitch ? volume.hold.mode != HoldMode::kNone : operation.spec.is_move());
+}
+
 Stage stage_after(Action action, Stage before) {
   switch (action) {
     case Action::kCreate:
@@ -223,7 +236,9 @@ Step decide(const Operation& operation, const std::vector<Observed>& volumes, st
       return {Action::kCancel, 0, std::move(why)};
   for (std::size_t i = 0; i < volumes.size(); ++i)
     if (auto step = repair_step(operation, i, volumes[i], cluster)) return std::move(*step);
-  return forward_step(operation, volumes);
+  Step step = forward_step(operation, volumes);
+  assert_data_is_safe(operation, volumes, step);
+  return step;
 }
 
 bool ends_at_failure(const Operation& operation) {

@@ -8,7 +8,7 @@ import random
 import threading
 
 from lab import fixture
-from lab.backups import BackupCase, keep_newest, newest_restic
+from lab.backups import VOLUMES, BackupCase, keep_newest, newest_restic
 from lab.manual import shell
 from lab.wait import eventually
 
@@ -131,6 +131,7 @@ class Restores(BackupCase):
     def check_seeds(self, seeds):
         cluster = self.site(self.directory(), load_balancer_pool=POOL, **keep_newest(1))
         for seed in map(int, os.environ.get("MK_RESTORE_SEEDS", "").split() or seeds):
+            eventually(lambda: not cluster.api.get(VOLUMES)["items"], 60, "the end of the last seed's volumes")
             self.check(cluster, seed)
 
     def test_a_killed_server_finishes_the_restore_of_a_whole_namespace(self):
