@@ -58,7 +58,7 @@ MANAGED_KEYS = {
                         "the node that it is [moving](../storage.md#moving-a-volume) from, or was on before a restore"),
     "mk.io/move-to": ("PersistentVolume annotation", "the node that it is moving to"),
     "mk.io/restored-from": ("Namespace annotation", "the uid of the namespace from whose backup it was created"),
-    "mk.io/restoring-backup": ("Namespace annotation", "the backup that a repeated restore takes, until nothing is missing"),
+    "mk.io/restoring-backup": ("Namespace annotation", "a restore or an undelete has created it, and it has no workload yet"),
     "mk.io/inert-copy": ("annotation of a Namespace, a Service or a workload",
                          "it is part of an [inert copy](restoring-objects.md#copies)"),
     "mk.io/former-addresses": ("Service annotation", "the addresses of the pool that it had before its restore"),

@@ -98,8 +98,7 @@ int restore_with_objects(const KubeconfigChoice& kubeconfig, const backup::Objec
     print_object_report(*report, is_dry_run);
     print_next_steps(*report, is_dry_run);
   }
-  // An activation also lifts the isolation, which is no object of the backup.
-  if (report->restored == 0 && report->missing == 0 && !request.activates) {
+  if (report->restored == 0 && report->missing == 0) {
     std::fflush(stdout);
     return fail("backup", explain_empty_restore(kubeconfig, request));
   }

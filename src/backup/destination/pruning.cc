@@ -7,10 +7,12 @@
 #include "mk/base/assert.h"
 #include "mk/base/ids.h"
 #include "mk/base/log.h"
+#include "mk/base/strings.h"
 #include "mk/restic/format.h"
 #include "mk/snapshots/places.h"
 #include "operations/operation_steps.h"
 #include "operations/operations.h"
+#include "restoring/inert_copy.h"
 #include "restoring/namespace_store.h"
 #include "restoring/restore.h"
 
@@ -234,6 +236,10 @@ rt::Task<Result<void>> prune(const Run& run, Ledger& ledger, Pruning pruning) {
     for (const ObjectStep& step : plan.steps)
       if (!step.volume.snapshot.empty()) pruning.in_use.push_back(entry_of(step.volume));
   }
+  MK_CO_ASSIGN(const auto namespaces, co_await run.list(api::resources::kNamespaces));
+  for (const api::Object& each : namespaces)
+    if (const auto copied = parse_int(each.annotation(kInertCopy)); copied && *copied != pruning.number)
+      pruning.planned.insert(*copied);
   if (pruning.number != 0)
     pruning.is_full = co_await run.blocking([catalog = ledger.catalog] { return has_filled(catalog); });
   Ledger next = ledger;

@@ -12,7 +12,7 @@ struct Pruning {
   // The destination is short of room, so uploads that a later run could continue go too.
   bool is_full = false;
   std::vector<Entry> in_use = {};       // by the running backup
-  std::set<std::int64_t> planned = {};  // the backups that the restores of namespaces use
+  std::set<std::int64_t> planned = {};  // the backups of unfinished restores and of inert copies
 };
 
 // The indexes of the readable backups that prune() deletes, the oldest first. Pure.

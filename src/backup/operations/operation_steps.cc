@@ -38,7 +38,7 @@ class StepWork {
     if (!claim) {
       api::Draft<corev1::Namespace> space;
       space.metadata().name().set(key.ns);
-      space.metadata().annotations()[kRestoringBackup].set("0");
+      space.metadata().annotations()[kAwaitsObjects].set("true");
       const auto created = co_await run_.create(api::resources::kNamespaces, "", space.finish());
       if (!created.ok() && !created.error().is(Reason::kAlreadyExists)) co_return created.error();
       MK_CO_ASSIGN(claim, co_await run_.create(kClaims, key.ns, api::Object(item_.claim_object)));

@@ -10,9 +10,8 @@ namespace mk::backup {
 rt::Task<Result<void>> perform_step(const Run& run, volumes::Operation& operation, volumes::Step step,
                                     api::Object volume);
 
-// Annotation of a Namespace that a restore or an undelete has created, until it has all its saved objects.
-// The value is the number of their backup, or 0 before the first of them.
-inline constexpr char kRestoringBackup[] = "mk.io/restoring-backup";
+// Annotation of a Namespace that a restore or an undelete has created (restoring/new_namespace.h).
+inline constexpr char kAwaitsObjects[] = "mk.io/restoring-backup";
 
 // The directory with the temporary repositories of this server's moves.
 std::string moves_directory(const instance::Options& options);

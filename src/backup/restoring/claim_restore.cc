@@ -76,12 +76,13 @@ bool is_retained_for(const api::Object& volume, const api::Object& saved) {
          (spec.claim_ref().uid().empty() || spec.claim_ref().uid() == saved.uid());
 }
 
-rt::Task<Result<void>> plan_unsaved_claim(const ClaimSurvey& survey, ObjectStep& step, api::Object saved) {
+rt::Task<Result<void>> plan_unsaved_claim(ClaimSurvey& survey, ObjectStep& step, api::Object saved) {
   if (!saved.find_annotation(kBindCompleted)) co_return ok();
   const api::Key key("", volume_name_of(saved));
   MK_CO_ASSIGN(const api::Object present, co_await survey.run.find(kVolumes, key));
   if (!survey.request.is_copy() && is_retained_for(present, saved)) {
     step.action = ObjectStep::Action::kRebind;
+    survey.kept.insert(step.name);
     step.why = fmt::format("it gets its retained volume {} with the present data", key.name);
     co_return ok();
   }
@@ -121,7 +122,9 @@ Result<void> check_has_data(const api::Object& volume) {
     return Error(Reason::kServiceUnavailable,
                  "its data has not arrived; `mk kubectl get volumeoperations` says why");
   if (volume && volume.annotation(kLocalPathData) == kDataMissing)
-    return Error(Reason::kNotFound, "it exists without its data; delete it, or restore it with --in-place");
+    return Error(Reason::kNotFound,
+                 "it exists without its data; delete it, or run `mk backup restore --claim " +
+                     reserved_for(volume) + " --in-place`");
   return ok();
 }
 
@@ -147,6 +150,7 @@ rt::Task<Result<void>> survey_claim(ClaimSurvey& survey, ObjectStep& step, api::
   if (has_data && !volume) co_return co_await plan_claim_data(survey, step);
   if (!present) co_return co_await plan_unsaved_claim(survey, step, saved);
   MK_CO_TRY(check_has_data(volume));
+  if (has_data) survey.kept.insert(step.name);
   step.end(ObjectStep::Action::kSkip, has_data ? "it exists, and keeps its present data" : kObjectExists);
   co_return ok();
 }

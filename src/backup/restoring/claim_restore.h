@@ -2,6 +2,7 @@
 
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -19,6 +20,7 @@ struct ClaimSurvey {
   std::shared_ptr<SavedState> state;
   std::vector<std::string>& notes;
   std::optional<Result<ChosenBackup>> copies = {};  // of all claims, chosen when the first needs one
+  std::set<std::string> kept = {};  // the claims that have their present data instead of the backup's
 };
 
 // Decides the step of a saved claim, and changes nothing. An error says why the claim is missing.

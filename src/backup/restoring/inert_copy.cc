@@ -39,6 +39,10 @@ bool has_mutable_template(std::string_view resource) {
 // A NetworkPolicy does not confine these ways out of a pod.
 std::string why_not_confined(corev1::PodTemplateSpec pod) {
   if (pod.spec().host_network()) return "it would use the network of its node";
+  if (pod.spec().host_pid() || pod.spec().host_ipc()) return "it would reach the processes of its node";
+  for (const auto containers : {pod.spec().containers(), pod.spec().init_containers()})
+    for (const corev1::Container container : containers)
+      if (container.security_context().privileged().value_or(false)) return "it would be privileged";
   if (!pod.metadata().annotations()["k8s.v1.cni.cncf.io/networks"].empty())
     return "it would use a second network";
   for (const corev1::Volume volume : pod.spec().volumes()) {
@@ -50,7 +54,8 @@ std::string why_not_confined(corev1::PodTemplateSpec pod) {
     // Devices and sockets can be written to through a read-only mount too.
     const std::string path = api::places::normal_path(volume.host_path().path());
     for (const std::string_view directory : {"/dev", "/run", "/var/run"})
-      if (volume.host_path() && api::places::lies_within(path, directory))
+      if (volume.host_path() && (path == "/" || api::places::lies_within(path, directory) ||
+                                 api::places::lies_within(directory, path)))
         return "it would use " + path + " of its node";
   }
   return "";
@@ -84,10 +89,8 @@ corev1::ContainerPort find_port(corev1::PodSpec pod, std::string_view container_
 // The API refuses these fields in a Service that is not published.
 void copy_publication(api::Draft<corev1::Service>& to, corev1::Service from) {
   const corev1::ServiceSpec spec = from.spec();
-  to.spec().external_ips().set(spec.external_ips());
   to.spec().load_balancer_source_ranges().set(spec.load_balancer_source_ranges());
   api::set_unless_empty(to.spec().load_balancer_class(), spec.load_balancer_class());
-  api::set_unless_empty(to.spec().load_balancer_ip(), spec.load_balancer_ip());
   api::set_unless_empty(to.metadata().annotations()[kSourceRangesAnnotation],
                         from.metadata().annotations()[kSourceRangesAnnotation]);
   to.spec().external_traffic_policy().erase();
@@ -132,8 +135,7 @@ api::Object inert_form(std::string_view resource, const api::Object& renewed) {
   if (resource == "services" && is_published_service(renewed)) {
     api::Draft<corev1::Service> out(renewed);
     copy_publication(out, corev1::Service());
-    if (corev1::Service(renewed).spec().type() != corev1::ServiceType::kExternalName)
-      out.spec().type().set(corev1::ServiceType::kClusterIp);
+    out.spec().type().set(corev1::ServiceType::kClusterIp);
     out.metadata().annotations()[kInertCopy].set("true");
     return out.finish();
   }

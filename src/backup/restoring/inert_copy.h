@@ -19,7 +19,7 @@ api::Object isolation_policy();
 // Why an inert copy cannot have the object in any form, or "".
 std::string why_not_inert(std::string_view resource, const api::Object& saved);
 
-// The object without its ports on the nodes and its outside addresses.
+// The object without its ports on the nodes. A Service must have lost its saved addresses already.
 api::Object inert_form(std::string_view resource, const api::Object& renewed);
 bool is_in_inert_form(std::string_view resource, const api::Object& present);
 // Gives those back to an object in that form, and keeps what its owner has changed since.

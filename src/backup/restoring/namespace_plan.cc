@@ -15,20 +15,33 @@ namespace {
 
 using Action = ObjectStep::Action;
 
+constexpr char kPolicies[] = "networkpolicies.networking.k8s.io";
+
 bool is_prerequisite(const ObjectStep& step) {
-  return stage_of_resource(step.resource) <= ObjectStage::kRestrictions;
+  const ObjectStage stage = stage_of_resource(step.resource);
+  return stage <= ObjectStage::kRestrictions || stage == ObjectStage::kQuotas;
 }
 
-// A named workload also gets what it may need. Those objects then count as named.
+// A named workload also gets what it may need. A policy may restrict it as well as open it, so that stays in
+// the plan, and needs its own consent.
 void leave_out_unnamed(NamespacePlan& plan, std::vector<Candidate>& candidates) {
   const bool names_workload = std::ranges::any_of(
       candidates, [](const Candidate& each) { return each.is_named && each.effect == ObjectEffect::kRuns; });
   for (Candidate& each : candidates) {
-    each.is_named = each.is_named || (names_workload && is_prerequisite(each.step));
-    if (each.is_named || each.step.action == Action::kSkip) continue;
+    const bool is_needed =
+        names_workload && is_prerequisite(each.step) &&
+        (plan.is_fresh || each.effect == ObjectEffect::kNone || each.step.resource == kPolicies);
+    if (each.is_named || is_needed || each.step.action == Action::kSkip) continue;
     each.step.end(Action::kSkip, "it was not named");
     plan.is_partial = true;
   }
+}
+
+// The isolation of a copy stands in for its saved policies until those are back.
+ObjectStep lifting_step(const NamespacePlan& plan) {
+  ObjectStep out{"namespaces", plan.request.target(), Action::kLift, "it is no longer an inert copy"};
+  if (lacks_policy(plan)) out.end(Action::kMiss, kStaysIsolated);
+  return out;
 }
 
 // A copy is whole without its routes and schedules, but not without one of its programs.
@@ -46,7 +59,8 @@ std::string why_consent_is_needed(const NamespacePlan& plan, const Candidate& ea
   if (!each.step.is_pending() || each.step.action == Action::kActivate) return "";
   if (!each.conflict.empty() && !plan.request.skips_checks) return each.conflict;
   // The copy's own plan has listed what it left out.
-  const bool was_left_out = plan.request.activates && !each.not_inert.empty();
+  const bool was_left_out =
+      plan.request.activates && plan.copied_from == plan.number && !each.not_inert.empty();
   if (plan.is_fresh || each.is_named || was_left_out || each.effect == ObjectEffect::kNone) return "";
   return each.effect == ObjectEffect::kRuns ? "it is a workload, and may have been deleted on purpose"
                                             : "it gives access or acts, and may have been deleted on purpose";
@@ -98,12 +112,19 @@ Result<NamespacePlan> plan_objects(NamespacePlan plan, std::vector<Candidate> ca
     if (!request.skips_checks) miss_if(each.obstacle);
     if (step.is_pending()) bytes += api::to_json(api::record::encode(step)).size() + 1;
     if (bytes > kPlanBytesMax) miss_if("a plan has at most 1 MB; repeat the command");
-    if (step.is_pending() && !each.conflict.empty()) step.why = each.conflict + ", so it gets another";
+    if (step.is_pending() && !step.given_up.empty()) step.why = each.conflict + ", so it gives that up";
     prerequisites.note(step);
     plan.is_partial = plan.is_partial || step.action == Action::kMiss;
     plan.steps.push_back(std::move(step));
   }
+  if (request.activates && plan.copied_from != 0 && request.objects.empty())
+    plan.steps.push_back(lifting_step(plan));
   return plan;
+}
+
+bool lacks_policy(const NamespacePlan& plan) {
+  return std::ranges::any_of(
+      plan.steps, [](const ObjectStep& each) { return each.resource == kPolicies && each.is_missing(); });
 }
 
 std::int64_t backup_of_consent(std::string_view consent) {
@@ -112,8 +133,7 @@ std::int64_t backup_of_consent(std::string_view consent) {
 }
 
 void Prerequisites::note(const ObjectStep& step) {
-  if (first_missing_.empty() && step.action == Action::kMiss && is_prerequisite(step))
-    first_missing_ = step.subject();
+  if (first_missing_.empty() && step.is_missing() && is_prerequisite(step)) first_missing_ = step.subject();
 }
 
 std::string Prerequisites::why_waiting(const ObjectStep& step) const {

@@ -22,9 +22,11 @@ struct ObjectStep {
     kAwaitData,    // That operation has begun.
     kRebind,       // The claim gets its retained volume.
     kActivate,     // The object of an inert copy gets the ports of its original.
+    kLift,         // The Namespace is no longer an inert copy.
     kDone,
     kSkip,  // It is left out on purpose.
-    kMiss,  // It should be restored, but cannot be.
+    kMiss,  // It should be restored, but the plan cannot do that.
+    kFail,  // Its step has not succeeded.
   };
   std::string resource = {}, name = {};
   Action action = Action::kCreate;
@@ -34,22 +36,25 @@ struct ObjectStep {
   bool starts = false;  // as in an ObjectOutcome
 
   bool is_pending() const { return action < Action::kDone; }
+  bool is_missing() const { return action >= Action::kMiss; }
   std::string subject() const { return resource + "/" + name; }
   void end(Action outcome, std::string reason);
 
-  friend constexpr std::array<std::string_view, 8> names_of(Action /*action*/) {
-    return {"Create", "RestoreData", "AwaitData", "Rebind", "Activate", "Done", "Skip", "Miss"};
+  friend constexpr std::array<std::string_view, 10> names_of(Action /*action*/) {
+    return {"Create", "RestoreData", "AwaitData", "Rebind", "Activate",
+            "Lift",   "Done",        "Skip",      "Miss",   "Fail"};
   }
   static void fields(auto&& field) {
     field("resource", &ObjectStep::resource);
     field("name", &ObjectStep::name);
     field("action", &ObjectStep::action);
+    field("why", &ObjectStep::why);
     field("givenUp", &ObjectStep::given_up);
     field("volume", &ObjectStep::volume);
   }
 };
 
-// The spec of a NamespaceRestore. Only its pending steps are stored.
+// The spec of a NamespaceRestore. Only its pending steps and its first failures are stored.
 struct NamespacePlan {
   enum class Phase { kRunning, kFailed };
   Phase phase = Phase::kRunning;
@@ -64,7 +69,9 @@ struct NamespacePlan {
   bool is_inert = false;
   bool is_partial = false;  // Something stays missing, whatever the pending steps achieve.
   std::vector<ObjectStep> steps = {};
-  std::string consent = {};  // as ObjectReport::plan; it is not stored
+  // These are not stored.
+  std::string consent = {};      // as ObjectReport::plan
+  std::int64_t copied_from = 0;  // the backup from which the present Namespace was made as an inert copy
 
   friend constexpr std::array<std::string_view, 2> names_of(Phase /*phase*/) { return {"Running", "Failed"}; }
   static void fields(auto&& field) {
@@ -89,7 +96,7 @@ struct Candidate {
   bool is_named = false;
   std::string not_inert = {};  // why an inert copy cannot have it
   std::string obstacle = {};   // --skip-checks waives it
-  std::string conflict = {};   // who has the addresses in step.given_up
+  std::string conflict = {};   // why it cannot return as it was, which needs consent
 };
 
 inline constexpr std::size_t kPlanBytesMax = 1'000'000;  // The store takes an object of 1.5 MiB.
@@ -97,6 +104,11 @@ inline constexpr std::size_t kPlanBytesMax = 1'000'000;  // The store takes an o
 // Gives the plan its steps. The candidates are in the order of their stages. kConflict: the request's consent
 // is for other objects.
 Result<NamespacePlan> plan_objects(NamespacePlan plan, std::vector<Candidate> candidates);
+
+// A saved NetworkPolicy is missing, so a copy must keep its isolation.
+bool lacks_policy(const NamespacePlan& plan);
+inline constexpr char kStaysIsolated[] =
+    "it is only partly active, and keeps its own NetworkPolicy until the saved ones are back";
 
 // The backup for which the owner has consented, or 0 if that text is no ObjectReport::plan.
 std::int64_t backup_of_consent(std::string_view consent);

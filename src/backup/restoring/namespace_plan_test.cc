@@ -63,13 +63,15 @@ TEST_CASE("a namespace that exists gets workloads and routes only with the conse
         "secrets networkpolicies ingresses cronjobs deployments ");
 }
 
-TEST_CASE("a named workload brings its settings and restrictions, and any other named object comes alone") {
+TEST_CASE("a named workload brings its settings but no policy, and any other named object comes alone") {
   const NamespacePlan asked{.request = {.ns = "shop", .objects = {"any/name"}}};
   auto candidates = lacking_shop();
   candidates[2].is_named = true;
   CHECK(pending_names(plan_objects(asked, candidates)) == "ingresses ");
   std::swap(candidates[2].is_named, candidates[4].is_named);
-  CHECK(pending_names(plan_objects(asked, candidates)) == "secrets networkpolicies deployments ");
+  CHECK(pending_names(plan_objects(asked, candidates)) == "secrets ");
+  candidates[1] = lacking("roles.rbac.authorization.k8s.io", "revoked");
+  CHECK(pending_names(plan_objects(asked, candidates)) == "secrets deployments ");
 
   const api::Object web = saved_yaml("{apiVersion: apps/v1, kind: Deployment, metadata: {name: web}}");
   for (const char* word :
@@ -77,6 +79,16 @@ TEST_CASE("a named workload brings its settings and restrictions, and any other 
     CHECK(is_named_by(word, "deployments.apps", web));
   for (const char* word : {"web", "deployment/web2", "service/web", "/web", "deployments.batch/web"})
     CHECK_FALSE(is_named_by(word, "deployments.apps", web));
+}
+
+TEST_CASE(
+    "an activation needs no consent for what the copy has listed, and only a policy keeps it isolated") {
+  NamespacePlan asked{
+      .request = {.ns = "shop", .to_ns = "copy", .activates = true}, .number = 7, .copied_from = 7};
+  CHECK(pending_names(plan_objects(asked, lacking_shop())) ==
+        "secrets networkpolicies ingresses cronjobs namespaces ");
+  asked.number = 8;
+  CHECK(pending_names(plan_objects(asked, lacking_shop())) == "secrets ");
 }
 
 TEST_CASE("generated plans start nothing unasked, unconfined or without what it needs") {
@@ -155,9 +167,11 @@ TEST_CASE("an inert copy has no way out, and its activation keeps what its owner
   const auto workload = [](const std::string& pod) {
     return saved_yaml("{spec: {template: {spec: {" + pod + "}}}}");
   };
-  for (const char* pod : {"hostNetwork: true", "volumes: [{name: a, nfs: {}}]",
-                          "volumes: [{name: a, hostPath: {path: /dev/ttyUSB0}}]",
-                          "volumes: [{name: a, hostPath: {path: /var//run/docker.sock}}]"})
+  for (const char* pod :
+       {"hostNetwork: true", "hostPID: true", "containers: [{securityContext: {privileged: true}}]",
+        "volumes: [{name: a, hostPath: {path: /}}]", "volumes: [{name: a, hostPath: {path: /var}}]",
+        "volumes: [{name: a, nfs: {}}]", "volumes: [{name: a, hostPath: {path: /dev/ttyUSB0}}]",
+        "volumes: [{name: a, hostPath: {path: /var//run/docker.sock}}]"})
     CHECK_FALSE(why_not_inert("deployments.apps", workload(pod)).empty());
   const api::Object saved =
       workload("containers: [{name: a, image: old, ports: [{containerPort: 80, hostPort: 8080}]}]");

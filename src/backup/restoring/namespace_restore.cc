@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "mk/api/any_object.h"
 #include "mk/api/editors/corev1.h"
 #include "mk/api/record.h"
 #include "mk/api/resource.h"
@@ -14,6 +15,7 @@
 #include "restoring/inert_copy.h"
 #include "restoring/namespace_store.h"
 #include "restoring/namespace_survey.h"
+#include "restoring/new_namespace.h"
 #include "restoring/object_restore.h"
 
 namespace mk::backup {
@@ -32,33 +34,40 @@ class NamespaceRestore {
   // Takes all steps that can be taken now. Those that stay pending wait for the data of a claim.
   rt::Task<Result<void>> carry_out() {
     MK_CO_TRY(co_await prepare_target());
-    Prerequisites prerequisites(plan_.request);
-    std::string awaited, resource;
     for (ObjectStep& step : plan_.steps) {
-      if (!step.is_pending()) continue;
-      if (request_.is_withdrawn)
-        co_return Error(Reason::kGone, "the job was cancelled; repeat the command to finish it");
-      if (step.resource != std::exchange(resource, step.resource))
-        MK_CO_TRY(co_await begin_resource(resource));
-      if (std::string why = prerequisites.why_waiting(step); !why.empty()) {
-        step.end(ObjectStep::Action::kMiss, std::move(why));
-      } else if (!awaited.empty() && needs_prerequisites(step) && !plan_.request.skips_checks) {
-        step.why = "it waits for " + awaited;
-      } else if (const auto taken = co_await take(step); !taken.ok()) {
-        step.end(ObjectStep::Action::kMiss, taken.error().message());
-      } else if (step.is_pending() && awaited.empty()) {
-        awaited = step.subject();
-        plan_.message = fmt::format("it waits for {}: {}", awaited, step.why);
-      }
-      prerequisites.note(step);
-      plan_.is_partial = plan_.is_partial || step.action == ObjectStep::Action::kMiss;
+      if (step.is_pending()) MK_CO_TRY(co_await advance(step));
+      prerequisites_.note(step);
+      plan_.is_partial = plan_.is_partial || step.is_missing();
     }
-    if (!awaited.empty()) co_return ok();
+    if (!awaited_.empty()) co_return ok();
     MK_CO_TRY(co_await attach_owners());
-    co_return co_await finish_target();
+    MK_CO_ASSIGN(const bool is_in_use, co_await has_workloads(run_, plan_.request.target()));
+    const bool is_filled = plan_.is_fresh && (is_in_use || !plan_.is_partial);
+    co_return is_filled ? co_await unmark_namespace(run_, plan_.request.target()) : ok();
   }
 
  private:
+  rt::Task<Result<void>> advance(ObjectStep& step) {
+    if (request_.is_withdrawn)
+      co_return Error(Reason::kGone, "the job was cancelled; repeat the command to finish it");
+    // The stored plan forgets what is done, so an object that its owner deletes again does not return.
+    if (step.resource != std::exchange(resource_, step.resource)) {
+      run_.show(step.resource);
+      MK_CO_TRY(co_await update_plan(run_, stored_));
+    }
+    if (std::string why = prerequisites_.why_waiting(step); !why.empty()) {
+      step.end(ObjectStep::Action::kFail, std::move(why));
+    } else if (!awaited_.empty() && needs_prerequisites(step) && !plan_.request.skips_checks) {
+      step.why = "it waits for " + awaited_;
+    } else if (const auto taken = co_await take(step); !taken.ok()) {
+      step.end(ObjectStep::Action::kFail, taken.error().message());
+    } else if (step.is_pending() && awaited_.empty()) {
+      awaited_ = step.subject();
+      plan_.message = fmt::format("it waits for {}: {}", awaited_, step.why);
+    }
+    co_return ok();
+  }
+
   api::Key target_key() const { return api::Key("", plan_.request.target()); }
 
   rt::Task<Result<api::Object>> read_saved(std::string resource, api::Key key) {
@@ -75,7 +84,7 @@ class NamespaceRestore {
                  co_await read_saved(kNamespaces.qualified(), api::Key("", plan_.request.ns)));
     MK_CO_ASSIGN(api::Object present, co_await run_.find(kNamespaces, target_key()));
     const bool is_planned = plan_.target_uid.empty()
-                                ? !present || present.annotation(kRestoredFrom) == saved.uid()
+                                ? !present || present.annotation(kRestoredFrom) == origin_of(saved)
                                 : present && present.uid() == plan_.target_uid;
     if (!is_planned || (present && present.deleting()))
       co_return Error(Reason::kGone, "the namespace was deleted or created since the plan was made");
@@ -94,6 +103,11 @@ class NamespaceRestore {
                                                                            : Result<void>(isolated.error());
   }
 
+  // An inert copy that returns from its own backup is still a copy of its original.
+  std::string_view origin_of(const api::Object& saved) const {
+    return plan_.is_inert && !plan_.request.is_copy() ? saved.annotation(kRestoredFrom) : saved.uid();
+  }
+
   // What the owner has set since an undelete created the Namespace stays.
   api::Object with_saved_settings(const api::Object& present, const api::Object& saved) const {
     const api::corev1::Namespace old(saved);
@@ -104,26 +118,17 @@ class NamespaceRestore {
       if (!present || !present.find_label(key)) out.metadata().labels()[key].set(value);
     for (const auto& [key, value] : old.metadata().annotations())
       if (!present || !present.find_annotation(key)) out.metadata().annotations()[key].set(value);
-    out.metadata().annotations()[kRestoredFrom].set(saved.uid());
-    out.metadata().annotations()[kRestoringBackup].set(std::to_string(plan_.number));
-    out.metadata().annotations()[kInertCopy].erase();
-    if (plan_.is_inert) out.metadata().annotations()[kInertCopy].set(std::to_string(plan_.number));
+    out.metadata().annotations()[kRestoredFrom].set(origin_of(saved));
+    out.metadata().annotations()[kAwaitsObjects].set("true");
+    if (plan_.request.is_copy())
+      api::set_unless_empty(out.metadata().annotations()[kInertCopy],
+                            plan_.is_inert ? std::to_string(plan_.number) : "");
     return out.finish();
-  }
-
-  // The stored plan forgets what is done, so an object that its owner deletes again does not return.
-  rt::Task<Result<void>> begin_resource(std::string resource) {
-    run_.show(std::move(resource));
-    // A step that has failed must hold back the others after a restart too, so the plan keeps it until then.
-    if (std::ranges::count(plan_.steps, ObjectStep::Action::kMiss, &ObjectStep::action) > missing_in_plan_)
-      MK_CO_TRY(co_await find_plan_object(run_, stored_));
-    else
-      MK_CO_TRY(co_await update_plan(run_, stored_));
-    co_return ok();
   }
 
   rt::Task<Result<void>> take(ObjectStep& step) {
     using enum ObjectStep::Action;
+    if (step.action == kLift) co_return co_await lift_isolation(step);
     if (step.action == kRestoreData) MK_CO_TRY(co_await begin_claim_data(run_, plan_, step));
     if (step.action == kAwaitData)
       co_return co_await await_claim_data(run_, plan_, step, request_.operations);
@@ -154,7 +159,7 @@ class NamespaceRestore {
           const auto owned =
               co_await restore_owners(run_, served_, resource, key, *each.object, waits_for_all);
           if (owned.ok()) continue;
-          plan_.steps.push_back({resource, each.name, ObjectStep::Action::kMiss,
+          plan_.steps.push_back({resource, each.name, ObjectStep::Action::kFail,
                                  "it lacks its owners: " + owned.error().message()});
           plan_.is_partial = true;
         }
@@ -162,21 +167,14 @@ class NamespaceRestore {
     co_return ok();
   }
 
-  // A copy stays confined while anything is missing, because that may be one of its own policies.
-  rt::Task<Result<void>> finish_target() {
-    MK_CO_ASSIGN(const api::Object present, co_await run_.find(kNamespaces, target_key()));
-    if (!present) co_return ok();
-    const bool is_confined = present.find_annotation(kInertCopy).has_value();
-    plan_.is_inert = is_confined && (plan_.is_inert || plan_.is_partial);
-    if (plan_.is_partial) co_return ok();
+  rt::Task<Result<void>> lift_isolation(ObjectStep& step) {
+    if (lacks_policy(plan_)) co_return Error(Reason::kConflict, kStaysIsolated);
+    const api::Key policy(plan_.request.target(), kIsolationPolicy);
+    MK_CO_TRY(client::ignore_not_found(co_await run_.server.admin.remove(kNetworkPolicies, policy, {})));
     api::Draft<api::corev1::Namespace> change;
-    change.metadata().annotations()[kRestoringBackup].set_null();
-    if (is_confined && !plan_.is_inert) {
-      const api::Key policy(plan_.request.target(), kIsolationPolicy);
-      MK_CO_TRY(client::ignore_not_found(co_await run_.server.admin.remove(kNetworkPolicies, policy, {})));
-      change.metadata().annotations()[kInertCopy].set_null();
-    }
+    change.metadata().annotations()[kInertCopy].set_null();
     MK_CO_TRY(co_await run_.merge(kNamespaces, target_key(), change.patch()));
+    step.action = ObjectStep::Action::kDone;
     co_return ok();
   }
 
@@ -185,8 +183,9 @@ class NamespaceRestore {
   StoredPlan& stored_;
   NamespacePlan& plan_;
   const std::shared_ptr<SavedState> state_;
-  const std::ptrdiff_t missing_in_plan_ =
-      std::ranges::count(plan_.steps, ObjectStep::Action::kMiss, &ObjectStep::action);
+  Prerequisites prerequisites_{plan_.request};
+  std::string resource_;  // of the last step
+  std::string awaited_;   // the first claim whose data has not arrived
   ServedResources served_;
 };
 
@@ -207,7 +206,7 @@ rt::Task<Result<void>> continue_plan(const Run& run, StoredPlan stored) {
     done = state.ok() ? co_await NamespaceRestore(run, unwatched, stored, *state).carry_out()
                       : Result<void>(state.error());
   }
-  const auto missed = std::ranges::find(plan.steps, ObjectStep::Action::kMiss, &ObjectStep::action);
+  const auto missed = std::ranges::find(plan.steps, ObjectStep::Action::kFail, &ObjectStep::action);
   const bool has_ended = done.ok() ? !has_pending_steps(plan) : done.error().is(Reason::kGone);
   if (has_ended && (!done.ok() || missed == plan.steps.end())) {
     Log("node").info("the restore of a namespace has ended", "namespace", plan.request.target(), "backup",

@@ -5,12 +5,20 @@
 
 #include "mk/api/any_object.h"
 #include "mk/api/record.h"
+#include "mk/base/utf8.h"
 
 namespace mk::backup {
 namespace {
 
 api::Object plan_object(NamespacePlan plan, api::JsonObject metadata) {
-  std::erase_if(plan.steps, [](const ObjectStep& each) { return !each.is_pending(); });
+  constexpr std::size_t kFailuresKept = 20, kReasonBytes = 500;
+  std::vector<ObjectStep> all = std::exchange(plan.steps, {});
+  std::size_t failures = 0;
+  for (ObjectStep& each : all) {
+    const bool is_failure = each.action == ObjectStep::Action::kFail && ++failures <= kFailuresKept;
+    each.why = is_failure ? std::string(utf8_head(each.why, kReasonBytes)) : "";
+    if (is_failure || each.is_pending()) plan.steps.push_back(std::move(each));
+  }
   metadata["name"] = api::text(plan.request.target());
   return api::Object(api::Json(api::JsonObject{{"apiVersion", "storage.mk.io/v1"},
                                                {"kind", "NamespaceRestore"},

@@ -4,10 +4,12 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
 #include <set>
 #include <utility>
 
 #include "destination/listing.h"
+#include "mk/api/validation.h"
 #include "mk/api/views/corev1.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/strings.h"
@@ -15,6 +17,7 @@
 #include "restoring/claim_restore.h"
 #include "restoring/inert_copy.h"
 #include "restoring/namespace_store.h"
+#include "restoring/new_namespace.h"
 #include "restoring/object_restore.h"
 #include "restoring/service_addresses.h"
 
@@ -50,6 +53,7 @@ Result<bool> has_named_object(SavedNamespace& saved, std::string_view word) {
 Result<SavedNamespace> choose_saved_namespace(const AllBackups& all, const ObjectRequest& request,
                                               const Choice& choice, const std::string& scratch) {
   std::string lacking = "the namespace " + request.ns;
+  std::optional<SavedNamespace> half_restored;
   for (const Located& each : all.backups) {
     const auto& [catalog, backup] = each;
     if (!backup.fits(choice)) continue;
@@ -70,8 +74,15 @@ Result<SavedNamespace> choose_saved_namespace(const AllBackups& all, const Objec
     lacking = fmt::format("{} in the namespace {}", join(request.objects, " and "), request.ns);
     if (!has_all) continue;
     MK_ASSIGN(out.manifest, request.number == 0 ? load_freshest(all, each) : catalog.load(backup));
-    return out;
+    // Such a namespace has only what an undelete or an unfinished restore had brought by then.
+    const bool lacks_objects = out.object.find_annotation(kAwaitsObjects) &&
+                               std::ranges::none_of(out.resources, [](const std::string& resource) {
+                                 return stage_of_resource(resource) == ObjectStage::kWorkloads;
+                               });
+    if (!lacks_objects || !request.objects.empty()) return out;
+    if (!half_restored) half_restored = std::move(out);
   }
+  if (half_restored) return std::move(*half_restored);
   return Error(
       Reason::kNotFound,
       fmt::format("no {}backup has {}", choice.number == 0 && choice.until.empty() ? "" : "such ", lacking));
@@ -132,21 +143,23 @@ class Surveyor {
     MK_CO_ASSIGN(auto candidates, co_await survey_objects());
     if (!request_.is_copy()) MK_CO_TRY(co_await survey_other_backups(candidates));
     MK_CO_ASSIGN(out_.plan, plan_objects(out_.plan, std::move(candidates)));
+    MK_CO_TRY(check_covers_unfinished());
     co_return std::move(out_);
   }
 
  private:
-  // A later backup may hold the half-restored namespace, so an unfinished restore keeps its backup.
+  // An unfinished restore and an inert copy keep their backup, unless the request chooses one.
   rt::Task<Result<Choice>> choice_of_backup() {
-    if (!request_.plan.empty()) co_return Choice{backup_of_consent(request_.plan), ""};
-    if (request_.number != 0 || !request_.until.empty() || !present_)
-      co_return Choice{request_.number, request_.until};
-    std::int64_t begun = parse_int(present_.annotation(kRestoringBackup)).value_or(0);
-    if (begun == 0) begun = parse_int(present_.annotation(kInertCopy)).value_or(0);
     MK_CO_ASSIGN(const auto plans, co_await stored_plans(run_));
     for (const StoredPlan& each : plans)
-      if (each.plan.target_uid == present_.uid() && each.plan.request.ns == request_.ns)
-        begun = each.plan.number;
+      if (present_ && each.plan.target_uid == present_.uid()) unfinished_ = each;
+    if (!request_.plan.empty()) co_return Choice{backup_of_consent(request_.plan), ""};
+    if (request_.number != 0 || !request_.until.empty() || !request_.objects.empty() || !present_)
+      co_return Choice{request_.number, request_.until};
+    std::int64_t begun = request_.is_copy() ? parse_int(present_.annotation(kInertCopy)).value_or(0) : 0;
+    if (unfinished_ && unfinished_->plan.request.ns == request_.ns &&
+        unfinished_->plan.phase == NamespacePlan::Phase::kRunning)
+      begun = unfinished_->plan.number;
     if (std::ranges::none_of(all_.backups,
                              [begun](const Located& each) { return each.backup.number == begun; }))
       co_return Choice();
@@ -155,15 +168,20 @@ class Surveyor {
     co_return Choice{begun, ""};
   }
 
-  rt::Task<Result<bool>> has_workloads() {
-    client::ListOptions one;
-    one.limit = 1;
-    for (const api::Gvr& resource : api::places::Site::sources()) {
-      if (stage_of_resource(resource.qualified()) != ObjectStage::kWorkloads) continue;
-      MK_CO_ASSIGN(const auto listed, co_await run_.server.admin.list(resource, request_.target(), one));
-      if (!listed.items.empty()) co_return true;
-    }
-    co_return false;
+  // The new plan replaces the stored one, whose owner has been told that the server finishes it.
+  Result<void> check_covers_unfinished() const {
+    if (!unfinished_ || unfinished_->plan.phase != NamespacePlan::Phase::kRunning) return ok();
+    std::set<std::string> covered;
+    for (const ObjectStep& step : out_.plan.steps)
+      if (step.is_pending() || needless_.contains(step.subject())) covered.insert(step.subject());
+    for (const ObjectStep& step : unfinished_->plan.steps)
+      if (step.is_pending() && !covered.contains(step.subject()))
+        return Error(
+            Reason::kConflict,
+            fmt::format(
+                "an unfinished restore of this namespace has yet to bring {}. Nothing was changed. {}",
+                step.subject(), way_out(*unfinished_)));
+    return ok();
   }
 
   // The plan without its steps.
@@ -175,10 +193,12 @@ class Surveyor {
                        .is_fresh = !present_,
                        .is_inert = request_.is_copy() && !request_.activates};
     out_.space = {kNamespaces.qualified(), request_.target()};
+    if (!request_.is_copy()) plan.is_inert = saved_.object.find_annotation(kInertCopy).has_value();
     if (!present_) co_return plan;
     plan.target_uid = present_.uid();
-    if (present_.find_annotation(kRestoringBackup)) {
-      MK_CO_ASSIGN(const bool is_in_use, co_await has_workloads());
+    plan.copied_from = parse_int(present_.annotation(kInertCopy)).value_or(0);
+    if (present_.find_annotation(kAwaitsObjects)) {
+      MK_CO_ASSIGN(const bool is_in_use, co_await has_workloads(run_, request_.target()));
       plan.is_fresh = !is_in_use;
     }
     const bool lacks_settings = plan.is_fresh && !present_.find_annotation(kRestoredFrom);
@@ -186,7 +206,7 @@ class Surveyor {
     if (lacks_settings) co_return plan;
     out_.space.end(ObjectStep::Action::kSkip, describe_existing(present_, saved_.object));
     // The policy of an inert copy would cut off the pods that the namespace has already.
-    if (plan.is_inert && present_.annotation(kRestoredFrom) != saved_.object.uid())
+    if (plan.is_inert && request_.is_copy() && present_.annotation(kRestoredFrom) != saved_.object.uid())
       co_return Error(Reason::kConflict, "the namespace " + request_.target() +
                                              " exists, so it cannot be an inert copy; add --activate");
     // A copy stays inert or active, also when it is restored from a backup of its own.
@@ -212,10 +232,36 @@ class Surveyor {
               each.object.ok() ? co_await survey_object(candidate, *each.object, addresses, claims)
                                : Result<void>(each.object.error());
           if (!surveyed.ok()) candidate.step.end(ObjectStep::Action::kMiss, surveyed.error().message());
+          if (candidate.step.action == ObjectStep::Action::kSkip) needless_.insert(candidate.step.subject());
+          if (candidate.step.action == ObjectStep::Action::kRestoreData)
+            restored_claims_[each.name] = out.size() - 1;
+          if (each.object.ok() && stage_of_resource(resource) == ObjectStage::kWorkloads)
+            note_mixed_times(out, resource, *each.object, claims.kept);
         }
       }
     }
     co_return out;
+  }
+
+  // A program may keep one database in several claims.
+  void note_mixed_times(std::vector<Candidate>& all, const std::string& resource, const api::Object& saved,
+                        const std::set<std::string>& kept) const {
+    using api::places::Place;
+    if (kept.empty() || restored_claims_.empty() || !why_left_out(resource, saved, request_.target()).empty())
+      return;
+    const api::places::Site alone({{resource.substr(0, resource.find('.')), {saved}}});
+    for (const api::places::Workload& workload : alone.workloads()) {
+      const auto other = std::ranges::find_if(workload.places, [&kept](const Place& each) {
+        return each.kind == Place::Kind::kClaim && kept.contains(each.name);
+      });
+      if (other == workload.places.end()) continue;
+      for (const Place& place : workload.places) {
+        if (place.kind != Place::Kind::kClaim || !restored_claims_.contains(place.name)) continue;
+        Candidate& claim = all[restored_claims_.at(place.name)];
+        claim.conflict = fmt::format("{} would get data of {} beside the present data of the claim {}",
+                                     workload.subject(), claim.step.volume.time, other->name);
+      }
+    }
   }
 
   // An error says why the object is missing.
@@ -254,9 +300,8 @@ class Surveyor {
             fmt::format("{}the Service {} has its {}", out.conflict.empty() ? "" : ", and ", holder, address);
       }
     } else if (stage == ObjectStage::kWorkloads) {
-      step.starts = starts_at_once(step.resource, saved);
-      if (is_suspended_by_restore(step.resource, saved))
-        step.why = "it is suspended, because it may have done its work; `mk doctor` shows how to resume it";
+      step.why = why_not_starting(step.resource, saved);
+      step.starts = step.why.empty();
       MK_CO_ASSIGN(out.obstacle, co_await why_host_path_differs(served, saved));
     }
     co_return ok();
@@ -347,6 +392,9 @@ class Surveyor {
   AllBackups all_;
   SavedNamespace saved_;
   ServedResources served_;
+  std::optional<StoredPlan> unfinished_;
+  std::set<std::string> needless_;                      // the objects that exist, or are never restored
+  std::map<std::string, std::size_t> restored_claims_;  // the index of each one's candidate
   Survey out_;
 };
 
@@ -370,6 +418,11 @@ Result<void> check_object_request(const ObjectRequest& request) {
                    fmt::format("the objects of {} are not restored, because they include the cluster's own "
                                "state and credentials that may have been revoked",
                                system));
+  if (!api::check_dns1123_label(request.target()).empty())
+    return Error(Reason::kInvalid, "the name of a namespace has only lower-case letters, digits and hyphens");
+  if (request.activates && !request.is_copy())
+    return Error(Reason::kInvalid,
+                 "--activate needs the copy's original in --namespace, and its name in --to-namespace");
   for (const std::string& word : request.objects)
     if (const std::size_t slash = word.find('/'); slash == 0 || slash >= word.size() - 1)
       return Error(Reason::kInvalid, "--object needs a kind and a name, such as deployment/web");

@@ -54,6 +54,11 @@ void renew_subjects(api::Json& out, std::string_view from, const std::string& to
   if (!subjects.empty()) api::set(out, "subjects", std::move(subjects));
 }
 
+// A Job that had not ended in the backup may have ended since.
+bool is_suspended_by_restore(std::string_view resource, const api::Object& saved) {
+  return resource == "jobs.batch" && !api::flag(saved.json(), "spec.suspend");
+}
+
 bool has_job_ended(const api::Json& job) {
   return std::ranges::any_of(api::list(job, "status.conditions"), [](const api::Json& each) {
     return is_among(api::str(each, "type"), {"Complete", "Failed", "SuccessCriteriaMet", "FailureTarget"}) &&
@@ -72,8 +77,8 @@ ObjectStage stage_of_resource(std::string_view resource) {
   if (is_among(resource, {"serviceaccounts", "secrets", "configmaps", "roles.rbac.authorization.k8s.io"}))
     return kConfiguration;
   if (resource == "persistentvolumeclaims") return kClaims;
-  if (is_among(resource, {"limitranges", "networkpolicies.networking.k8s.io", "resourcequotas"}))
-    return kRestrictions;
+  if (is_among(resource, {"limitranges", "networkpolicies.networking.k8s.io"})) return kRestrictions;
+  if (resource == "resourcequotas") return kQuotas;
   if (is_among(resource, {"pods", "replicationcontrollers", "jobs.batch", "cronjobs.batch"}) ||
       resource.ends_with(".apps"))
     return kWorkloads;
@@ -107,15 +112,14 @@ bool is_published_service(const api::Object& service) {
          !api::list(service.json(), "spec.externalIPs").empty();
 }
 
-bool is_suspended_by_restore(std::string_view resource, const api::Object& saved) {
-  return resource == "jobs.batch" && !api::flag(saved.json(), "spec.suspend");
-}
-
-bool starts_at_once(std::string_view resource, const api::Object& workload) {
+std::string why_not_starting(std::string_view resource, const api::Object& workload) {
+  if (is_suspended_by_restore(resource, workload))
+    return "it is suspended, because it may have done its work; `mk doctor` shows how to resume it";
+  if (api::flag(workload.json(), "spec.paused"))
+    return "it is paused, and has no pods until `kubectl rollout resume`";
+  if (api::flag(workload.json(), "spec.suspend")) return "it is suspended, as it was";
   const api::Json* replicas = api::object(workload.json(), "spec").if_contains("replicas");
-  const bool is_stopped =
-      api::flag(workload.json(), "spec.suspend") || (replicas != nullptr && *replicas == 0);
-  return resource != "jobs.batch" && !is_stopped;
+  return replicas != nullptr && *replicas == 0 ? "it has no replicas, as before" : "";
 }
 
 bool has_controller(const api::Object& object) {

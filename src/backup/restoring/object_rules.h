@@ -17,6 +17,7 @@ enum class ObjectStage {
   kClaims,
   kRestrictions,  // what limits the pods of the namespace
   kServices,
+  kQuotas,  // The objects of the earlier stages may exceed a quota that came after them.
   kCustom,  // An operator may answer these with pods and claims.
   kWorkloads,
 };
@@ -32,9 +33,8 @@ enum class ObjectEffect {
 };
 ObjectEffect effect_of(std::string_view resource, const api::Object& saved);
 bool is_published_service(const api::Object& service);
-// A Job that had not ended in the backup may have ended since.
-bool is_suspended_by_restore(std::string_view resource, const api::Object& saved);
-bool starts_at_once(std::string_view resource, const api::Object& workload);
+// Why the workload does not begin to run when it is created, or "".
+std::string why_not_starting(std::string_view resource, const api::Object& workload);
 
 bool has_controller(const api::Object& object);
 // The word is KIND/NAME, with the kind as kubectl or a report spells it.

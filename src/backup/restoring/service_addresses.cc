@@ -6,6 +6,7 @@
 #include <cstdint>
 
 #include "mk/api/add_on_annotations.h"
+#include "mk/api/any_object.h"
 #include "mk/api/editors/corev1.h"
 #include "mk/api/load_balancers.h"
 #include "mk/base/strings.h"
@@ -21,11 +22,17 @@ std::string pool_address_name(const std::string& address) {
   return "address " + address;
 }
 
+std::string external_address_name(std::string_view address, api::corev1::ServicePort port) {
+  return fmt::format("port {}/{} at {}", port.port(), port.protocol().text(), address);
+}
+
 std::vector<std::string> published_addresses_of(const api::Object& service) {
   const auto spec = api::corev1::Service(service).spec();
   std::vector<std::string> out;
   for (const auto port : spec.ports())
     if (port.node_port() != 0) out.push_back(node_port_name(port.node_port()));
+  for (const std::string_view address : spec.external_ips())
+    for (const auto port : spec.ports()) out.push_back(external_address_name(address, port));
   if (spec.health_check_node_port() != 0) out.push_back(node_port_name(spec.health_check_node_port()));
   for (const std::string& address : api::pool_addresses(service)) out.push_back(pool_address_name(address));
   return out;
@@ -73,8 +80,22 @@ api::Object with_saved_addresses(const api::Object& renewed, const api::Object& 
     out.spec().ports().for_each([&is_lost](api::corev1::ServicePort port, auto editor) {
       if (is_lost(node_port_name(port.node_port()))) editor.node_port().erase();
     });
+  if (service.spec().external_ips())
+    api::erase_elements(out.spec().external_ips(), [&](std::string_view address) {
+      return std::ranges::any_of(service.spec().ports(), [&](api::corev1::ServicePort port) {
+        return is_lost(external_address_name(address, port));
+      });
+    });
   std::vector<std::string> addresses = api::pool_addresses(saved);
-  std::erase_if(addresses, [&is_lost](const std::string& each) { return is_lost(pool_address_name(each)); });
+  const auto is_lost_to_pool = [&is_lost](const std::string& each) {
+    return is_lost(pool_address_name(each));
+  };
+  // A Service that requests a taken address would get none.
+  if (std::erase_if(addresses, is_lost_to_pool) > 0 || kept == KeptAddresses::kNone) {
+    out.spec().load_balancer_ip().erase();
+    for (const std::string_view key : api::kRequestedAddressAnnotations)
+      if (renewed.find_annotation(key)) out.metadata().annotations()[key].erase();
+  }
   if (!addresses.empty())
     out.metadata().annotations()[api::kFormerAddressesAnnotation].set(join(addresses, ","));
   else if (renewed.find_annotation(api::kFormerAddressesAnnotation))

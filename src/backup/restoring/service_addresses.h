@@ -6,8 +6,9 @@
 
 #include "mk/api/object.h"
 
-// A router or a client may know a Service by a node port or by an address of the pool, so a restored Service
-// gets the same ones. An address is named as in "node port 30080" or "address 192.168.1.240". All pure.
+// A router or a client may know a Service by a node port, an external IP or an address of the pool, so a
+// restored Service gets the same ones. An address is named as in "node port 30080" or "address
+// 192.168.1.240". All pure.
 namespace mk::backup {
 
 // The addresses of the cluster's present Services.

@@ -17,6 +17,7 @@
 #include "mk/volumes/placement.h"
 #include "mk/volumes/remote_paths.h"
 #include "mk/volumes/scratch.h"
+#include "restoring/new_namespace.h"
 #include "saving/node_saving.h"
 #include "saving/selection.h"
 #include "saving/site_files.h"
@@ -172,6 +173,7 @@ class Saving {
     MK_CO_TRY(co_await read_previous());
     MK_CO_TRY(co_await retain_enclosing_volumes(run_, catalog_.destination()));
     MK_CO_TRY(co_await assign_host_directories(run_));
+    (void)co_await unmark_used_namespaces(run_);  // A webhook may refuse it, and the next backup repeats it.
     MK_CO_TRY(co_await prepare());
     MK_CO_TRY(co_await run_.blocking([parent = parent_] { return parent.remove(); }));
     MK_CO_TRY(co_await save_cluster(run_, directory_));

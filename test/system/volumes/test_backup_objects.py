@@ -95,6 +95,8 @@ class DeletedNamespace(ObjectCase):
         self.back_up(cluster, 1)
         self.assertIn("the restore of namespace shop uses backup 1", self.refusal(cluster, "mk backup delete 1"))
         cluster.wait_finding("RestoreWaiting", "namespace shop")
+        self.assertIn("an unfinished restore of this namespace",
+                      self.refusal(cluster, "mk backup restore --namespace shop --with-objects --object secret/login"))
         cluster.kill()
         for repository in (destination / "away").iterdir():
             (destination / "volumes").mkdir(exist_ok=True)
@@ -197,6 +199,28 @@ class ExistingNamespace(ObjectCase):
         done = shell(cluster, section_blocks("recovery.md", "Restoring a deleted namespace")[0]).stdout
         for line in ("These would start to run: deployments.apps/web\n", "\nrestored services/web\n", "\nbackup 2 of"):
             self.assertIn(line, done)
+
+    def test_a_partial_restore_neither_keeps_its_backup_nor_waives_consent(self):
+        cluster = self.machine({"backup-destination": self.directory(), "backup-schedule-cron": ""})
+        cluster.agent = False
+        shell(cluster.start(), """kubectl create namespace shop; kubectl -n shop create deployment web --image none
+            kubectl -n shop create configmap prices; kubectl -n shop create configmap other
+            mk backup now; kubectl delete namespace shop""")
+        self.restore(cluster, "--object configmap/prices")
+        shell(cluster, "mk backup now")  # It has the half-restored namespace.
+        self.assert_results(self.restore(cluster), {"deployments/web": "restored", "configmaps/other": "restored"})
+        shell(cluster, "kubectl -n shop delete deployment web --cascade=foreground")
+        self.assert_results(self.restore(cluster, "--number 1", 1), {"deployments/web": "missing: it is a workload"})
+
+    @long
+    def test_claims_of_two_times_need_consent(self):
+        cluster = self.site(self.directory())
+        cluster.mk_kubectl("create", "namespace", "shop")
+        self.run_app(cluster, "db", claims=["db", "wal"], namespace="shop")
+        self.back_up(cluster)
+        shell(cluster, "kubectl -n shop delete deployment/db pvc/wal")
+        self.assert_results(self.restore(cluster, "--object deployment/db", 1), {
+            "persistentvolumeclaims/wal": "missing: deployment shop/db would get data of", "deployments/db": "missing: it waits"})
 
     def test_only_an_administrator_reads_or_writes_plans(self):
         cluster = self.machine({})
