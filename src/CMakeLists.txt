@@ -12,6 +12,7 @@ add_subdirectory(netlink)
 add_subdirectory(compat)
 add_subdirectory(policyrules)
 add_subdirectory(host)
+add_subdirectory(history)
 # floor 3
 add_subdirectory(doctor)
 add_subdirectory(quorum)

@@ -209,6 +209,15 @@ const std::vector<Command> kCommands{
      {"kubeconfig", "context", "data-dir", "config"},
      "The setting publish-addresses limits the addresses. The list also shows the ports that the host's "
      "firewall blocks, or allows only for some clients."},
+    {"history",
+     "show what has happened: failures, reboots, rollouts and backups",
+     show_history,
+     {{"[APPLICATION] [--since TIME]",
+       "shows one timeline of the last week, with the last lines of each container that has failed",
+       kTextOrJson}},
+     {"since", "namespace", "kubeconfig", "context", "data-dir", "config"},
+     "APPLICATION is the name of a workload, or NAMESPACE/NAME. The times are local. You see the namespaces "
+     "whose pods you may list, and log lines only if you may read their logs."},
     {"config",
      "show this machine's settings, and where each comes from",
      show_config,

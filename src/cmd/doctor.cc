@@ -7,6 +7,7 @@
 #include <filesystem>
 
 #include "admin.h"
+#include "history.h"
 #include "json_output.h"
 #include "mk/base/files.h"
 #include "mk/base/finding_reasons.h"
@@ -31,6 +32,7 @@ namespace {
 struct Verdict {
   std::vector<Finding> findings;
   doctor::Scope scope;
+  bool has_api = false;
 };
 
 // The findings of this machine, unless the flags name another cluster.
@@ -71,6 +73,7 @@ rt::Task<> run_examination(const AdminFlags& flags, std::string server, doctor::
   co_await pool.run(std::move(ask_others));
   out.findings = co_await examination.findings();
   out.scope = doctor::scope_of(cluster);
+  out.has_api = cluster.failure.empty();
   if (!cluster.forbidden.empty())
     cluster.unchecked.push_back(join(cluster.forbidden, ", ") + " (you lack read permission)");
   for (const std::string& each : cluster.unchecked) {
@@ -212,6 +215,7 @@ int doctor(std::vector<std::string> arguments) {
   } else {
     if (is_healthy) print_verdict(verdict.scope);
     for (const auto& each : findings) print_finding(each, reader);
+    if (verdict.has_api) std::fputs(recent_failures(kubeconfig).c_str(), stdout);
   }
   return is_healthy ? 0 : 1;
 }

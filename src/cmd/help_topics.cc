@@ -6,7 +6,7 @@ namespace mk::cmd {
 
 const std::vector<CommandGroup>& command_groups() {
   static const std::vector<CommandGroup> groups{
-      {"Common commands", "kubectl status doctor console config check images"},
+      {"Common commands", "kubectl status doctor history console config check images"},
       {"Data and alerts", "backup volume snapshot alert"},
       {"Machines", "server agent token node members devices migrate"},
       {"Access and security", "kubeconfig certificate secrets-encrypt"},
@@ -66,6 +66,7 @@ const std::vector<HelpTopic>& help_topics() {
       {"certificate rotate-service-account-key", {"ES256"}},
       {"migrate", {"--from k3s --dry-run"}},
       {"status", {"", "-o json", "--ports"}},
+      {"history", {"", "shop --since 12h"}},
       {"config", {"", "-o json"}},
       {"doctor", {"", "--network"}},
       {"alert silence", {"--namespace shop --for 2h"}, "reason namespace all for"},

@@ -47,10 +47,31 @@ std::string data_cell(const api::Json& application, rt::WallTime now) {
   return state == "OptedOut" ? "data opted out of backups" : state == "Unknown" ? "backup unknown" : "";
 }
 
+std::string image_cell(const api::Json& application) {
+  constexpr std::size_t kDigestShown = sizeof("@sha256:0123456789ab") - 1;
+  const Cells images = api::strings(application, "images");
+  if (images.empty()) return "";
+  const std::string& first = images.front();
+  return first.substr(0, std::min(first.find('@'), first.size()) + kDigestShown) +
+         (images.size() > 1 ? fmt::format(" and {} more", images.size() - 1) : "");
+}
+
+std::string restarts_cell(const api::Json& application, rt::WallTime now) {
+  const auto last = rt::parse_time(api::str(application, "lastRestart"));
+  if (!last || now - *last > std::chrono::days(7)) return "";
+  const std::int64_t count = api::num(application, "restarts");
+  return fmt::format("{} {} {} ago", count, count == 1 ? "restart," : "restarts, the last",
+                     api::human_duration((now - *last) / std::chrono::seconds(1)));
+}
+
 Cells application_cells(const api::Json& each, rt::WallTime now) {
-  return {cell(each, "namespace") + "/" + cell(each, "name"), cell(each, "state"),
+  return {cell(each, "namespace") + "/" + cell(each, "name"),
+          cell(each, "state"),
           fmt::format("{}/{}", api::num(each, "ready"), api::num(each, "wanted")),
-          join(api::strings(each, "addresses"), ", "), data_cell(each, now)};
+          image_cell(each),
+          join(api::strings(each, "addresses"), ", "),
+          data_cell(each, now),
+          restarts_cell(each, now)};
 }
 
 Cells backup_cells(const api::Json& each, rt::WallTime now) {

@@ -153,12 +153,34 @@ class PublishedServices {
   std::multimap<Label, const Object*> by_label_;
 };
 
+struct Restarts {
+  std::int64_t count = 0;
+  std::string_view last;
+};
+
+// Those of the present pods, by the uid of their workload.
+std::map<std::string_view, Restarts> restarts_by_workload(const Cluster& cluster) {
+  std::map<std::string_view, Restarts> out;
+  for (const Object& pod : cluster.all("pods"))
+    for (const auto statuses : {corev1::Pod(pod).status().init_container_statuses(),
+                                corev1::Pod(pod).status().container_statuses()})
+      for (const auto status : statuses) {
+        if (status.restart_count() <= 0) continue;
+        Restarts& restarts = out[workload_of(cluster, pod).uid()];
+        restarts.count += status.restart_count();
+        restarts.last = std::max({restarts.last, status.last_state().terminated().finished_at(),
+                                  status.state().running().started_at()});
+      }
+  return out;
+}
+
 }  // namespace
 
 api::JsonArray applications_of(const Cluster& cluster) {
   std::map<std::string_view, PublishedServices> by_namespace;
   std::map<std::tuple<bool, std::string_view, std::string_view, std::string_view>, api::Json> sorted;
   const auto data = data_of_workloads(cluster);
+  auto restarts = restarts_by_workload(cluster);
   const auto add = [&](const Object& workload, auto spec, std::int64_t ready, std::int64_t wanted) {
     const std::string_view ns = workload.ns();
     if (ns == "kube-system") return;
@@ -167,6 +189,8 @@ api::JsonArray applications_of(const Cluster& cluster) {
                         : ready >= wanted ? "Ready"
                         : ready > 0       ? "Partly unavailable"
                                           : "Unavailable";
+    std::vector<std::string_view> images;
+    for (const auto container : spec.template_().spec().containers()) images.push_back(container.image());
     api::Json& application = sorted[{ready >= wanted, ns, workload.name(), workload.kind()}];
     application = api::JsonObject{
         {"kind", api::text(workload.kind())},
@@ -175,6 +199,9 @@ api::JsonArray applications_of(const Cluster& cluster) {
         {"state", state},
         {"ready", ready},
         {"wanted", wanted},
+        {"images", api::texts(images)},
+        {"restarts", restarts[workload.uid()].count},
+        {"lastRestart", api::text(restarts[workload.uid()].last)},
         {"addresses", api::texts(services.addresses_of(spec.template_().metadata().labels()).texts)}};
     if (const auto found = data.find(cluster.subject_of(workload)); found != data.end())
       api::set(application, "data", found->second);

@@ -5,7 +5,8 @@
 namespace mk::doctor {
 
 // The workloads outside kube-system, the unavailable ones first, as objects with kind, namespace, name,
-// state, ready, wanted and addresses. An address is a URL of HTTP, "HOST:PORT" or "node port PORT".
+// state, ready, wanted, images, restarts, lastRestart and addresses. An address is a URL of HTTP, "HOST:PORT"
+// or "node port PORT".
 api::JsonArray applications_of(const Cluster& cluster);
 
 }  // namespace mk::doctor

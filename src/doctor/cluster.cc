@@ -90,8 +90,9 @@ void Cluster::add(const Collection& collection, api::JsonArray items) {
     if (!collection.kind.empty()) {
       api::set(item, "apiVersion", api::text(collection.api_version));
       api::set(item, "kind", api::text(collection.kind));
-      // Those of a ConfigMap tell when it has changed.
-      if (collection.name != "configmaps") api::erase(item, "metadata.managedFields");
+      // Those of a ConfigMap or a Secret tell when it has changed.
+      if (collection.name != "configmaps" && collection.name != "secrets")
+        api::erase(item, "metadata.managedFields");
     }
     const api::Object& object = objects.emplace_back(SharedBytes(api::to_json(std::exchange(item, nullptr))));
     if (collection.label.empty()) continue;

@@ -1,5 +1,8 @@
 #include "events.h"
 
+#include <algorithm>
+#include <utility>
+
 namespace mk::doctor {
 
 std::string_view first_seen(corev1::Event event) {
@@ -21,11 +24,17 @@ bool may_speak_for(corev1::Event event, std::string_view ns) {
          (own == ns || (ns.empty() && (own == "default" || own == "kube-system")));
 }
 
+// The server sets the time of creation, so a node whose clock is behind does not hide its events.
+bool is_recent(const Cluster& cluster, corev1::Event event) {
+  constexpr std::int64_t kHour = 3600;
+  return age_of(cluster, std::max(last_seen(event), event.metadata().creation_timestamp())) <= kHour;
+}
+
 corev1::Event Events::newest(const Object& about, std::string_view reason, std::string_view text,
                              std::string_view container) const {
-  if (by_uid_.empty())
+  if (!std::exchange(is_indexed_, true))
     for (const corev1::Event each : cluster_.all(collection_))
-      by_uid_[each.involved_object().uid()].push_back(each);
+      if (is_recent(cluster_, each)) by_uid_[each.involved_object().uid()].push_back(each);
   const auto found = by_uid_.find(about.uid());
   corev1::Event out;
   if (found == by_uid_.end()) return out;

@@ -15,7 +15,10 @@ std::int64_t count_of(corev1::Event event);
 // `default` and `kube-system` also for objects without a namespace.
 bool may_speak_for(corev1::Event event, std::string_view ns);
 
-// The events of one collection, by the object that they are about. It asks for them at its first use.
+// Warnings stay for a week, but only those of the last hour explain the present.
+bool is_recent(const Cluster& cluster, corev1::Event event);
+
+// The recent events of one collection, by the object that they are about. It asks for them at its first use.
 class Events {
  public:
   Events(const Cluster& cluster, const char* collection) : cluster_(cluster), collection_(collection) {}
@@ -28,6 +31,7 @@ class Events {
  private:
   const Cluster& cluster_;
   const char* collection_;
+  mutable bool is_indexed_ = false;
   mutable std::map<std::string_view, std::vector<corev1::Event>> by_uid_;
 };
 

@@ -33,14 +33,55 @@ const char* stray_part(const api::Json& encoded) {
   return is_quoted ? "begins and ends with quotation marks, which are a part of its value" : nullptr;
 }
 
-// When a manager of that key has last written the ConfigMap; "" if that is not recorded.
+// When a manager of that key, or of any for the key "", has last written the ConfigMap or Secret; "" if that
+// is not recorded.
 std::string_view last_write(const Object& map, std::string_view key) {
   std::string_view out;
   for (const api::Json& each : api::list(map.json(), "metadata.managedFields"))
-    for (const char* field : {"fieldsV1.f:data", "fieldsV1.f:binaryData"})
-      if (api::object(each, field).contains(fmt::format("f:{}", key)))
+    for (const char* field : {"fieldsV1.f:data", "fieldsV1.f:binaryData", "fieldsV1.f:stringData"})
+      if (const api::JsonObject& keys = api::object(each, field);
+          key.empty() ? !keys.empty() : keys.contains(fmt::format("f:{}", key)))
         out = std::max(out, api::str(each, "time"));
   return out;
+}
+
+Advice replace_pods(const Cluster& cluster, const Object& pod, const char* condition) {
+  const Object& workload = workload_of(cluster, pod);
+  const bool rolls =
+      workload.kind() == "Deployment" || workload.kind() == "StatefulSet" || workload.kind() == "DaemonSet";
+  return rolls ? decide(kubectl("rollout restart", workload), condition) : describe(pod);
+}
+
+// The keys of Secrets that a container's variables have. The key "" stands for all.
+std::map<std::string_view, Names> secrets_in_variables(corev1::Container container) {
+  std::map<std::string_view, Names> out;
+  for (const auto from : container.env_from())
+    if (from.secret_ref()) out[from.secret_ref().name()].emplace("");
+  for (const auto variable : container.env())
+    if (const auto source = variable.value_from().secret_key_ref()) out[source.name()].emplace(source.key());
+  return out;
+}
+
+std::optional<Explanation> explain_outdated_secret(const Cluster& cluster, const Object& object) {
+  const corev1::Pod pod(object);
+  for (const auto status : pod.status().container_statuses()) {
+    const std::string_view started = status.state().running().started_at();
+    if (started.empty()) continue;
+    for (const auto& [name, keys] : secrets_in_variables(container_of(pod, status.name()))) {
+      const Object& secret = cluster.find("secrets", object.ns(), name);
+      // The start has the time of the node's clock, and the pod's creation that of the server's.
+      const auto is_later = [&](const std::string& key) {
+        return last_write(secret, key) > std::max(started, pod.metadata().creation_timestamp());
+      };
+      if (secret && std::ranges::any_of(keys, is_later))
+        return Explanation{
+            fmt::format("the Secret {} has changed since container {} started, whose variables "
+                        "keep the earlier values",
+                        secret.name(), status.name()),
+            replace_pods(cluster, object, "if those values have changed: replaces the pods")};
+    }
+  }
+  return std::nullopt;
 }
 
 std::optional<Explanation> explain_outdated_file(const Cluster& cluster, const Object& object) {
@@ -60,15 +101,11 @@ std::optional<Explanation> explain_outdated_file(const Cluster& cluster, const O
       const std::string_view written = map ? last_write(map, item ? item.key() : mount.sub_path()) : "";
       // Times have whole seconds, and a ConfigMap is often written just before its pod is created.
       if (written < started || written <= pod.metadata().creation_timestamp()) continue;
-      const Object& workload = workload_of(cluster, object);
-      const bool rolls = workload.kind() == "Deployment" || workload.kind() == "StatefulSet" ||
-                         workload.kind() == "DaemonSet";
       return Explanation{
           fmt::format("the ConfigMap {} has changed since container {} started, but {} is mounted with a "
                       "subPath, which gets no updates",
                       map.name(), status.name(), excerpt(mount.mount_path())),
-          rolls ? decide(kubectl("rollout restart", workload), "if that file has changed: replaces the pods")
-                : describe(object)};
+          replace_pods(cluster, object, "if that file has changed: replaces the pods")};
     }
   return std::nullopt;
 }
@@ -95,12 +132,7 @@ std::string egress_policy_behind(const PodCase& pod, bool is_of_dns) {
 
 std::string secret_behind(const PodCase& pod) {
   constexpr std::size_t kReadMax = 8;
-  std::map<std::string_view, Names> keys_by_secret;  // the key "" stands for all
-  for (const auto from : pod.container().env_from())
-    if (from.secret_ref()) keys_by_secret[from.secret_ref().name()].emplace("");
-  for (const auto variable : pod.container().env())
-    if (const auto source = variable.value_from().secret_key_ref())
-      keys_by_secret[source.name()].emplace(source.key());
+  const auto keys_by_secret = secrets_in_variables(pod.container());
   if (keys_by_secret.size() > kReadMax) return "";
   for (const auto& [name, keys] : keys_by_secret) {
     const api::Json& secret = pod.cluster.parsed_detail(
@@ -113,13 +145,18 @@ std::string secret_behind(const PodCase& pod) {
   return "";
 }
 
-void examine_sub_paths(const Cluster& cluster, const Events& /*warnings*/, Report& report) {
+void examine_outdated_pods(const Cluster& cluster, const Events& /*warnings*/, Report& report) {
   Names told;
   for (const Object& pod : cluster.all("pods")) {
     if (pod.deleting() || is_oversized(pod) || report.mentions(cluster.subject_of(pod))) continue;
-    auto why = explain_outdated_file(cluster, pod);
-    if (why && told.insert(cluster.subject_of(workload_of(cluster, pod))).second)
-      report.add_alone(finding_about(cluster, pod, "SubPathOutdated", std::move(*why)));
+    const auto note = [&](const FindingReason& reason, std::optional<Explanation> why) {
+      if (why &&
+          told.insert(fmt::format("{} {}", reason.name(), cluster.subject_of(workload_of(cluster, pod))))
+              .second)
+        report.add_alone(finding_about(cluster, pod, reason, std::move(*why)));
+    };
+    note("SubPathOutdated", explain_outdated_file(cluster, pod));
+    note("SecretOutdated", explain_outdated_secret(cluster, pod));
   }
 }
 

@@ -247,6 +247,21 @@ TEST_CASE("A subPath whose ConfigMap has changed since the start is a note", "[d
   CHECK(with("b.conf", "30").empty());
 }
 
+TEST_CASE("Variables whose Secret has changed since the start are a note", "[doctor]") {
+  const auto with = [](const std::string& variables, const std::string& minute) {
+    return doctor::examine(Application{
+        "containers: [{name: c, " + variables + "}]",
+        "containerStatuses: [{name: c, ready: true, state: {running: {startedAt: '2026-01-01T00:20:00Z'}}}]",
+        "secrets: [{metadata: {name: s, namespace: a, managedFields: [{time: '2026-01-01T00:" + minute +
+            ":00Z', fieldsV1: {'f:data': {'f:key': {}}}}]}}]"}
+                               .cluster());
+  };
+  CHECK(with("envFrom: [{secretRef: {name: s}}]", "30").at(0).reason == "SecretOutdated");
+  CHECK(with("envFrom: [{secretRef: {name: s}}]", "20").empty());
+  CHECK(with("env: [{name: V, valueFrom: {secretKeyRef: {name: s, key: key}}}]", "30").size() == 1);
+  CHECK(with("env: [{name: V, valueFrom: {secretKeyRef: {name: s, key: other}}}]", "30").empty());
+}
+
 TEST_CASE("A very large pod gets only its symptom, and nothing is read for it", "[doctor]") {
   std::string variables;
   for (int i = 0; i < 2500; ++i) variables += "{name: V, valueFrom: {configMapKeyRef: {name: m, key: e}}}, ";

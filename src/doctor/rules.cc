@@ -55,7 +55,7 @@ std::vector<Finding> examine(const Cluster& cluster) {
   for (Rule* rule : {examine_claims, examine_pods, examine_webhooks, examine_workloads,
                      examine_route_policies, examine_services, examine_routing, examine_certificates,
                      examine_helm_charts, examine_corefile, examine_deletions, examine_unexplained,
-                     examine_sub_paths, examine_gateway_notes, examine_unmet_requests})
+                     examine_outdated_pods, examine_gateway_notes, examine_unmet_requests})
     rule(cluster, warnings, report);
   return std::move(report).finish();
 }

@@ -43,7 +43,8 @@ Findings examine_requests(const Cluster& cluster);  // what waits for a person o
 using Rule = void(const Cluster& cluster, const Events& warnings, Report& report);
 Rule examine_claims, examine_pods, examine_webhooks, examine_workloads, examine_route_policies,
     examine_services, examine_routing, examine_certificates, examine_helm_charts, examine_corefile,
-    examine_deletions, examine_unexplained, examine_sub_paths, examine_gateway_notes, examine_unmet_requests;
+    examine_deletions, examine_unexplained, examine_outdated_pods, examine_gateway_notes,
+    examine_unmet_requests;
 
 Suspects outages(const std::string& machine);  // after which most work of mk fails
 std::string state_of(const Object& workload);  // "1 of its 3 pods are ready"

@@ -104,7 +104,7 @@ void examine_warnings(const Cluster& cluster, Report& report) {
   for (const corev1::Event event : cluster.all("warnings")) {
     const auto about = event.involved_object();
     const bool is_built_in = !contains(about.api_version(), ".");
-    if (!still_repeats(cluster, event) || !may_speak_for(event, about.ns()) ||
+    if (!is_recent(cluster, event) || !still_repeats(cluster, event) || !may_speak_for(event, about.ns()) ||
         (is_built_in && std::ranges::count(kJudgedWarnings, event.reason()) > 0))
       continue;
     // A kubelet gives its node's name as the uid.

@@ -54,6 +54,7 @@
 #include "server_address.h"
 #include "server_alerts.h"
 #include "server_console.h"
+#include "server_history.h"
 #include "server_node.h"
 #include "server_settings.h"
 #include "serving_names.h"
@@ -99,6 +100,7 @@ class ServerRole : public instance::Role {
   Result<void> apply_manifests(client::Client& admin);
   rt::Task<Result<api::Json>> operate_on_nodes(apiserver::OperationCall call);
   rt::Task<Result<api::Json>> operate_on_health(apiserver::OperationCall call, DiskProbe probe);
+  rt::Task<Result<api::Json>> operate_on_history(apiserver::OperationCall call);
   rt::Task<Result<api::Json>> health_for_alerts();
   std::vector<std::uint64_t> server_ids() const;
   credentials::Credentials::Listener credentials_listener();
@@ -128,6 +130,7 @@ class ServerRole : public instance::Role {
   std::unique_ptr<ServerAlerts> alerts_;
   rt::MonoTime next_write_probe_;
   std::unique_ptr<ServerConsole> console_;  // nullptr: there is none
+  std::unique_ptr<ServerHistory> history_;  // it outlives the requests of the API
   std::unique_ptr<apiserver::ApiServer> api_;
   std::unique_ptr<OwnKinds> own_kinds_;
   std::unique_ptr<rootless::RootlessNetwork> rootless_;  // nullptr without --rootless
@@ -195,6 +198,9 @@ apiserver::ServerOptions ServerRole::server_options() {
   out.operations["health"] = [this](apiserver::OperationCall call) {
     return operate_on_health(std::move(call), DiskProbe::kWrite);
   };
+  out.operations["history"] = [this](apiserver::OperationCall call) {
+    return operate_on_history(std::move(call));
+  };
   out.operations["alerts"] = [this](apiserver::OperationCall call) {
     return alerts_->operate(std::move(call));
   };
@@ -258,6 +264,11 @@ rt::Task<Result<api::Json>> ServerRole::operate_on_health(apiserver::OperationCa
   auto findings = co_await settings_.findings();
   std::ranges::copy(membership_->findings(), std::back_inserter(findings));
   co_return co_await report_health(process_, options_, std::move(findings), std::move(call), probe);
+}
+
+rt::Task<Result<api::Json>> ServerRole::operate_on_history(apiserver::OperationCall call) {
+  if (!history_) co_return Error(Reason::kServiceUnavailable, "the server is starting");
+  co_return co_await history_->operate(std::move(call));
 }
 
 // A write in each round would wear an SD card, so the probe writes once an hour until it fails.
@@ -377,6 +388,7 @@ rt::Task<Result<void>> ServerRole::start_api() {
   membership_->api_started();
   alerts_->api_started();
   admin_ = &api_->client_as("system:mk", {"system:masters"});
+  history_ = std::make_unique<ServerHistory>(*process_.clock, *api_, *admin_);
   node_names_ = std::make_unique<apiserver::NodeNames>(*admin_, *process_.clock);
   api_->add_metrics([this, store = instance::store_dir(options_)] {
     return store_metrics(membership_->store(), disk_, files_.server_id,

@@ -28,6 +28,7 @@
 #include "mk/podnetwork/pod_network.h"
 #include "mk/rt/process.h"
 #include "mk/runtime/measured_runtime.h"
+#include "other_addresses.h"
 
 namespace mk::node {
 namespace {
@@ -218,23 +219,6 @@ std::vector<PortTable::OwnPort> own_ports(const WorkerOptions& worker, const Pro
           {"udp", api::kWireGuardPorts.back(), "the pod network", "flannel-backend"}};
 }
 
-// The addresses that the Node's status lacks. Those of the pool and the virtual IP move, so they are left
-// out. An unpublished one counts, because a Service that requests it would otherwise spread to all nodes.
-std::string other_addresses(const WorkerOptions& worker) {
-  constexpr std::size_t kAddressesMax = 32;
-  const IpSet pods(worker.cluster.cluster_cidr), services(worker.cluster.service_cidr);
-  std::vector<std::string> out;
-  for (const netlink::Device& device : netlink::network_devices())
-    for (const auto& [range, label] : device.addresses)
-      if (const IpAddress& address = range.address;
-          address.names_one_machine() && !pods.contains(address) && !services.contains(address) &&
-          of_family(pods.ranges(), address.family()) != nullptr && !label.starts_with("lo:mk") &&
-          address.str() != worker.options.virtual_ip &&
-          std::ranges::count(worker.node_ips, address.str()) == 0 && out.size() < kAddressesMax)
-        out.push_back(address.str());
-  return join(out, ",");
-}
-
 kubelet::KubeletOptions kubelet_options(const WorkerOptions& worker) {
   const instance::Options& options = worker.options;
   kubelet::KubeletOptions out;
@@ -311,6 +295,7 @@ Worker::Worker(rt::Loop& loop, rt::Clock& clock, rt::Random& random, rt::Blockin
       proxy_client_(client::make_measured_client(clients.proxy, clock, proxy_metrics_, api_host(options))),
       clients_{*kubelet_client_, *proxy_client_, clients.dns, clients.gateway},
       options_(std::move(options)),
+      history_(clock, pool, options_.options.paths().agent() + "/history"),
       host_(options_.options, options_.cluster, options_.node_ips, resolv_conf(options_.options)),
       ports_(options_.options),
       proxy_doors_(loop, clock, proxy_metrics_),
@@ -341,6 +326,10 @@ Worker::~Worker() = default;
 
 rt::Task<Result<void>> Worker::start() {
   if (options_.alone) MK_CO_TRY(as_setting(kubelet::check_options(kubelet_options(options_))));
+  history::Run run{std::string(trim(read_file("/proc/sys/kernel/random/boot_id").value_or(""))),
+                   std::string(kVersion)};
+  co_await history_.start(std::move(run));
+  tasks_.spawn("keep the history", history_.run([this] { return options_.state->offline(); }));
   record_kernel_settings();
   warn_of_settings(options_);
   if (options_.options.gateway == "relay" && !has_bridge(options_))
@@ -509,6 +498,7 @@ rt::Task<Result<void>> Worker::start_parts() {
   kubelet::KubeletOptions kubelet = kubelet_options(options_);
   kubelet_address_ = kubelet::listen_address_of(kubelet.arguments).value_or(kubelet.bind_address);
   kubelet.metrics = &kubelet_metrics_;
+  kubelet.history = &history_;
   kubelet.offline = [this] { return options_.state->offline(); };
   kubelet.saved_pod_ips = options_.state->saved_pod_ips();
   kubelet.see_pod = [this](const api::Object& before, const api::Object& after) {
@@ -584,6 +574,7 @@ Result<void> Worker::set_identity(net::TlsIdentity identity, pki::KeyPair client
 rt::Task<> Worker::stop() {
   co_await tasks_.stop();
   co_await stop_parts();
+  co_await history_.stop();
   co_await gateway_->stop();
   co_await mirrors_->stop();
   co_await upgrade_.stop();  // after the kubelet, whose news of the node start its tasks

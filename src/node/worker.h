@@ -9,6 +9,7 @@
 #include "mk/client/client.h"
 #include "mk/dns/dns.h"
 #include "mk/gateway/gateway.h"
+#include "mk/history/keeper.h"
 #include "mk/instance/join.h"
 #include "mk/instance/options.h"
 #include "mk/instance/runtime_options.h"
@@ -97,6 +98,7 @@ class Worker {
   const std::unique_ptr<client::Client> kubelet_client_, proxy_client_;  // those of clients_, measured
   Clients clients_;
   WorkerOptions options_;
+  history::Keeper history_;
   HostWatcher host_;
   PortTable ports_;
   BlockedPorts blocked_ports_;

@@ -216,6 +216,8 @@ inline constexpr FindingReasonRow kFindingReasons[] = {
     {"PodFailed", Severity::kWarning,
      "a pod without a controller has failed, or a pod was evicted for exceeding its own limit"},
     {"NodeNotReady", Severity::kWarning, "a pod is on a node that is not Ready"},
+    {"SecretOutdated", Severity::kNote,
+     "a Secret has changed since a container started, whose variables keep the earlier values"},
     {"SubPathOutdated", Severity::kNote,
      "a ConfigMap has changed since a container mounted one of its keys with `subPath`, which gets no "
      "updates"},

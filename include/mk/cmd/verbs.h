@@ -24,6 +24,7 @@ int secrets_encrypt(std::vector<std::string> arguments);
 int certificate(std::vector<std::string> arguments);
 int show_config(std::vector<std::string> arguments);
 int show_status(std::vector<std::string> arguments);
+int show_history(std::vector<std::string> arguments);
 int check(std::vector<std::string> arguments);
 int doctor(std::vector<std::string> arguments);
 int alert(std::vector<std::string> arguments);

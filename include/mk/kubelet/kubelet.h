@@ -13,6 +13,10 @@
 #include "mk/runtime/node_runtime.h"
 #include "mk/volumes/trash.h"
 
+namespace mk::history {
+class Keeper;
+}
+
 namespace mk::kubelet {
 
 struct KubeletOptions {
@@ -75,6 +79,7 @@ struct KubeletOptions {
   // Returns when a mirrored volume is mounted at its path, where it stays while `hold` exists.
   std::function<rt::Task<Result<void>>(api::Object volume, std::shared_ptr<void>& hold)> open_mirrored;
   MetricSet* metrics = nullptr;  // shown beside the kubelet's own, and where it counts; outlives the kubelet
+  history::Keeper* history = nullptr;  // outlives the kubelet; nullptr: nothing is recorded
   std::int64_t trash_retention = volumes::kDefaultRetention;  // in seconds
   std::function<void(std::string)> notify_trash;              // The kubelet sets it.
 };

@@ -97,6 +97,10 @@ clusterRoles:
     rules:
       - {apiGroups: [authorization.k8s.io], resources: [selfsubjectaccessreviews, selfsubjectrulesreviews], verbs: [create]}
       - {apiGroups: [authentication.k8s.io], resources: [selfsubjectreviews], verbs: [create]}
+  # The answer has only what the user's other rights allow.
+  mk:history-reader:
+    rules:
+      - {nonResourceURLs: [/mk/v1/history], verbs: [get]}
   system:monitoring:
     rules:
       - nonResourceURLs: [/healthz, "/healthz/*", /livez, "/livez/*", /metrics, /metrics/slis, /readyz, "/readyz/*"]
@@ -547,6 +551,7 @@ clusterBindings:
   mk:cluster-admins: {role: cluster-admin, groups: ["system:mk:cluster-admins"]}
   system:discovery: {role: system:discovery, groups: [system:authenticated]}
   system:basic-user: {role: system:basic-user, groups: [system:authenticated]}
+  mk:history-reader: {role: "mk:history-reader", groups: [system:authenticated]}
   system:public-info-viewer: {role: system:public-info-viewer, groups: [system:authenticated, system:unauthenticated]}
   system:monitoring: {role: system:monitoring, groups: [system:monitoring]}
   system:cluster-trust-bundle-discovery: {role: system:cluster-trust-bundle-discovery, groups: [system:serviceaccounts]}

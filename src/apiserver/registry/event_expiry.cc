@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cacher/cached_object.h"
+#include "mk/api/views/corev1.h"
 #include "mk/base/log.h"
 
 namespace mk::apiserver {
@@ -11,21 +12,66 @@ EventExpiry::EventExpiry(Cacher& cacher, rt::Clock& clock, rt::Duration ttl)
     : cacher_(cacher), clock_(clock), ttl_(ttl) {
   ResourceCache& cache = cacher_.stored("events");
   cache.for_each("", [this](const api::Object& event) {
-    events_[revision_of(event)] = {event.key(), clock_.mono()};
+    young_[revision_of(event)] = {event.key(), clock_.mono()};
     return true;
   });
   cache.on_change([this](const CacheEvent& change) {
-    if (change.before) events_.erase(revision_of(change.before));
-    if (!change.removed) events_[change.revision] = {change.key, clock_.mono()};
+    if (change.before) forget(revision_of(change.before), change.key.ns);
+    if (!change.removed) young_[change.revision] = {change.key, clock_.mono()};
   });
+}
+
+void EventExpiry::forget(store::Revision revision, const std::string& ns) {
+  if (young_.erase(revision) + expired_.erase(revision) > 0) return;
+  const auto share = kept_.find(ns);
+  if (share == kept_.end()) return;
+  if (const auto kept = share->second.events.extract(revision)) {
+    share->second.bytes -= kept.mapped().bytes;
+    kept_bytes_ -= kept.mapped().bytes;
+  }
+}
+
+void EventExpiry::release_oldest(Share& share) {
+  auto oldest = share.events.extract(share.events.begin());
+  share.bytes -= oldest.mapped().bytes;
+  kept_bytes_ -= oldest.mapped().bytes;
+  expired_.insert(std::move(oldest));
+}
+
+// Moves Events on until about `most` have expired, or none is due.
+void EventExpiry::sort_out(std::size_t most) {
+  constexpr auto kWarningTtl = std::chrono::days(7);
+  const auto has_due = [now = clock_.mono()](const Events& events, rt::Duration ttl) {
+    return !events.empty() && now - events.begin()->second.at >= ttl;
+  };
+  while (expired_.size() < most && has_due(young_, ttl_)) {
+    auto due = young_.extract(young_.begin());
+    const api::Object event = cacher_.stored("events").get(due.mapped().key);
+    if (!event || api::corev1::Event(event).type() != "Warning") {
+      expired_.insert(std::move(due));
+      continue;
+    }
+    Share& share = kept_[due.mapped().key.ns];
+    due.mapped().bytes = event.bytes().size();
+    share.bytes += due.mapped().bytes;
+    kept_bytes_ += due.mapped().bytes;
+    share.events.insert(std::move(due));
+    while (kept_bytes_ > kKeptBytesMax)
+      release_oldest(
+          std::ranges::max_element(kept_, {}, [](const auto& each) { return each.second.bytes; })->second);
+  }
+  for (auto& [ns, share] : kept_)
+    while (has_due(share.events, kWarningTtl)) release_oldest(share);
+  std::erase_if(kept_, [](const auto& each) { return each.second.events.empty(); });
 }
 
 rt::Task<Result<void>> EventExpiry::expire() {
   constexpr std::size_t kBatch = 200;
   for (;;) {
+    sort_out(kBatch);
     std::vector<store::Operation> removals;
-    for (const auto& [revision, written] : events_) {
-      if (removals.size() == kBatch || clock_.mono() - written.at < ttl_) break;
+    for (const auto& [revision, written] : expired_) {
+      if (removals.size() == kBatch) break;
       removals.emplace_back(store::Operation::Kind::kRemove,
                             Cacher::store_key({"", "v1", "events"}, written.key), SharedBytes(), revision);
     }

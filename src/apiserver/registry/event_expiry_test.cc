@@ -47,3 +47,31 @@ TEST_CASE("a quota does not count Events") {
       " spec: {hard: {count/events: 0}}}");
   CHECK(api.try_create(event("a")).ok());
 }
+
+TEST_CASE("a Warning stays for a week, and a noisy namespace loses only its own") {
+  TestApi api;
+  EventExpiry expiry(api.cacher(), api.clock, 1h);
+  api.create("{apiVersion: v1, kind: Namespace, metadata: {name: quiet}}");
+  const auto warn = [&api](const std::string& ns, int number) {
+    return api.create("{apiVersion: v1, kind: Event, type: Warning, metadata: {name: w" +
+                      std::to_string(number) + ", namespace: " + ns +
+                      "}, involvedObject: {kind: Pod, name: p, namespace: " + ns +
+                      "}, message: " + std::string(20'000, 'm') + "}");
+  };
+  const auto left_after = [&](rt::Duration time) {
+    api.clock.advance(time);
+    REQUIRE(api.run(expiry.expire()).ok());
+    return api.cacher().stored("events").size();
+  };
+  const auto quiet = warn("quiet", 0), deleted = warn("quiet", 1), oldest = warn("default", 0);
+  CHECK(left_after(1h) == 3);
+  REQUIRE(api.try_remove(deleted).ok());
+  for (int i = 1; i < 100; ++i) warn("default", i);
+  CHECK(left_after(59min) == 101);
+  const auto kept = left_after(1min);
+  CHECK((kept >= 48 && kept <= EventExpiry::kKeptBytesMax / 20'000));
+  CHECK(api.get(quiet));
+  CHECK_FALSE(api.get(oldest));
+  CHECK(left_after(165h) == kept);
+  CHECK(left_after(2h) == 0);
+}

@@ -93,6 +93,7 @@ rt::Task<PodWorker::Effect> PodWorker::perform(PodActions actions) {
     const auto message =
         failed ? fmt::format("Container {} failed {}, will be restarted", kill.name, why->second)
                : kill.message;
+    if (failed) containers_[kill.name].runs[kill.id].failure = "failed its " + why->second;
     if (kill.restart) {
       // Kubernetes polls its runtime once a second, so a quick replacement never shows as a pod that is not
       // ready. Clients rely on that right after they have changed an image.
@@ -318,6 +319,7 @@ void PodWorker::record_failed_start(const std::string& name, std::uint32_t attem
   status.exit_code = 128;
   status.created_at = status.started_at = status.finished_at = context_.clock.now();
   TrackedContainer& container = containers_[name];
+  container.runs[status.id].failure = "could not start: " + message;
   container.runs[status.id].termination_message = std::move(message);
   container.waiting.reset();
   container.failed_start = std::move(status);
@@ -335,6 +337,7 @@ rt::Task<> PodWorker::run_post_start(std::string name, std::string id) {
   if (outcome == Outcome::kDone && result.outcome != ActionOutcome::kSuccess) {
     context_.events.pod(spec(), "Warning", "FailedPostStartHook", "PostStartHook failed: " + result.output,
                         name);
+    containers_[name].runs[id].failure = "failed its postStart hook";
     stop_deadline_ = context_.clock.mono() + grace_period(spec());
     co_await stop_one(id, name, "FailedPostStartHook");
     stop_deadline_ = {};

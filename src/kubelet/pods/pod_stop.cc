@@ -139,6 +139,7 @@ rt::Task<> PodWorker::stop_one(std::string id, std::string name, std::string mes
 }
 
 rt::Task<> PodWorker::announce_stop(std::string id, std::string name, std::string message) {
+  containers_[name].runs[id].was_stopped = true;
   context_.events.pod(spec(), "Normal", "Killing", std::move(message), name);
   co_await run_pre_stop(std::move(id), std::move(name));
 }

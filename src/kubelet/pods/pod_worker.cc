@@ -71,6 +71,7 @@ void PodWorker::reject(std::string reason, std::string message) {
 }
 
 void PodWorker::evict(std::string reason, std::string message, std::chrono::seconds grace) {
+  if (!evicted_grace_) record_eviction(message);
   evicted_grace_ = grace;
   reject(std::move(reason), std::move(message));
 }
@@ -247,6 +248,7 @@ rt::Task<> PodWorker::refresh() {
     complete(*found);
     // First: the status writer may tell of an end as soon as that is in the snapshot, and tells it whole.
     co_await read_termination_messages(*found);
+    co_await record_failures(*found);
   }
   snapshot_ = std::move(found);
   if (!snapshot_) co_return;

@@ -129,6 +129,10 @@ class PodWorker {
   std::optional<rt::WallTime> active_deadline() const;
   void check_deadline();
 
+  // pods/pod_history.cc
+  rt::Task<> record_failures(const PodSnapshot& snapshot);
+  void record_eviction(const std::string& message) const;
+
   // pods/pod_mounts.cc
   rt::Task<PodStage> mount_volumes();
   rt::Task<Outcome> pull_volume_images();

@@ -33,6 +33,8 @@ std::string read_part(const std::string& path, std::size_t most, bool tail) {
   return out;
 }
 
+}  // namespace
+
 std::string log_tail(const std::string& path) {
   // Prefixes of about 45 bytes a line come off afterwards, and so does an incomplete first line of up to 16
   // KiB.
@@ -45,8 +47,6 @@ std::string log_tail(const std::string& path) {
     if (text[at] == '\n' && at + 1 != text.size() && ++lines == kLogLines) return text.substr(at + 1);
   return text;
 }
-
-}  // namespace
 
 std::string strip_log_prefixes(const std::string& lines) {
   std::string out;

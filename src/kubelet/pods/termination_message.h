@@ -15,6 +15,8 @@ struct TerminationSource {
 // Container id to message: 4096 bytes of the file at most, else the last 80 lines or 2048 bytes of the log.
 // Blocking.
 std::vector<std::pair<std::string, std::string>> read_messages(const std::vector<TerminationSource>& sources);
+// Those last lines of a container's log. Blocking.
+std::string log_tail(const std::string& path);
 void remove_container_files(const std::string& log, const std::string& termination);
 
 // The text of CRI log lines ("<time> <stream> <F|P> <text>").

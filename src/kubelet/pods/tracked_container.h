@@ -13,6 +13,9 @@ struct ContainerRun {
   bool start_sent = false;    // whether or not the runtime shows it running yet
   bool must_restart = false;  // it was stopped to start anew, whatever the restart policy says
   bool lost_device_reported = false;
+  bool was_stopped = false;            // by this kubelet
+  bool is_end_judged = false;          // for the node's history
+  std::string failure;                 // what only the kubelet knows of it: "failed its liveness probe"
   std::optional<Resources> resources;  // as this kubelet set them
   std::optional<std::string> termination_message;
   // For containers of releases that did not record the image's name: what the spec had at adoption.

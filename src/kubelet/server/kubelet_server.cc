@@ -7,6 +7,8 @@
 #include "mk/api/record.h"
 #include "mk/base/c_string.h"
 #include "mk/base/strings.h"
+#include "mk/history/keeper.h"
+#include "mk/history/report.h"
 #include "mk/host/disk_use.h"
 #include "mk/net/account.h"
 #include "mk/net/gzip.h"
@@ -204,6 +206,9 @@ rt::Task<Result<void>> KubeletServer::route(std::shared_ptr<net::Exchange> excha
     response.emplace(200, "application/json", api::to_json(configuration_of(context_.options)));
   else if (what == "diagnosis")
     response.emplace(200, "application/json", co_await diagnosis());
+  else if (what == "history" && context_.options.history != nullptr)
+    response.emplace(200, "application/json",
+                     api::to_json(api::record::encode(history::Report{context_.options.history->entries()})));
   else if (what == "pods" || what == "runningpods")
     response.emplace(200, "application/json", pods_json());
   else if (what == "stats" && parts.size() == 2 && parts[1] == "summary")

@@ -24,6 +24,7 @@ class Status(BackupCase):
                      r"Applications +default/shop +Ready +1/1 .*http://shop\.local", r"Backups +/\S+ +last backup \S+ ago",
                      r"Alerts +.*webhook", r"Problems +\w+"):
             self.assertRegex(screen, line)
+        self.assertIn(f"cluster: backup to {destination}", shell(cluster, "mk history").stdout)
         text = shell(cluster, "mk status -o json").stdout
         self.assertNotIn("hush-hush", screen + text)
         status = json.loads(text)

@@ -115,6 +115,9 @@ network, storage and policy:
   - reason: Kubernetes 1.36 therefore no longer looks for a consumed counter set in the same ResourceSlice.
     place: ^(code|causes)$
     upstream: must reference a counter(Set)? defined in the ResourceSlice
+  - reason: Every authenticated user may ask mk's own path /mk/v1/history.
+    case: SelfSubjectRulesReview
+    place: ^\.status\.nonResourceRules
   - reason: The reason for refusing a token is wording.
     case: TokenReview\.
     place: ^\.status\.error$

@@ -581,7 +581,7 @@ class Guides(GuideCase):
         doctor, look, machine, bundle = page_blocks("troubleshooting.md")
         cluster = self.with_busybox(self.server())
         follow(cluster, "kubectl create deployment web --image busybox:1.37\nkubectl rollout status deployment web")
-        prints(cluster, doctor, "no problem found")
+        prints(cluster, doctor, "default/web +Ready.*no problem found.*default/web: rollout of revision 1")
         prints(cluster, look, "Running.*Events:.*\nstarted\n$")
         self.assertIn("this machine can run mk", follow(cluster, machine))
         self.assertTrue(pathlib.Path(cluster.host.folder, follow(cluster, bundle).strip()).is_file())

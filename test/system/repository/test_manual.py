@@ -71,7 +71,7 @@ class Manual(unittest.TestCase):
         [pod] = cluster.pods("default")
         self.assertEqual(self.shell(publish).splitlines()[-1], pod["metadata"]["name"])
 
-        self.assertRegex(self.shell(status), r"default/web +Ready +1/1 +https://web.example")
+        self.assertRegex(self.shell(status), r"default/web +Ready +1/1 +busybox:1.37 +https://web.example")
         self.shell(typo)
         eventually(lambda: "has no program htpd" in shell(cluster, doctor, check=False).stdout, 60, "the finding")
         self.assertIn("<html", open_console(cluster, console))

@@ -16,10 +16,11 @@ OWN = re.compile(rf"/data/(agent/(pods/{UID}|containers/{CONTAINER}|log/pods/ten
                  rf"|storage/pvc-{UID}_tenant_[\w.-]+)(/|$)"
                  rf"|^/run/mk/agent-\w+/(pods/{UID}-\d+|runc/{CONTAINER})(/|$)")
 # mk rewrites these files, so only their modes and owners count.
-REWRITTEN = re.compile(r"/mk\.log$|/data/(server/db/[\w.-]+|agent/(offline/state|network/ipam\.json|images/index/[\w.]+))$")
+REWRITTEN = re.compile(r"/mk\.log$|/data/(server/db/[\w.-]+"
+                       r"|agent/(offline/state|history/record|network/ipam\.json|images/index/[\w.]+))$")
 # These come and go.
 TRANSIENT = re.compile(r"/data/server/db/(log/([0-9a-f]+\.log|spare-\d+)|checkpoint\.db)$"
-                       r"|^/run/mk/health-\w+/[a-z-]+$|^/run/mount/utab")
+                       r"|/data/agent/history/record\.tmp-\w+$|^/run/mk/health-\w+/[a-z-]+$|^/run/mount/utab")
 # The rules, links and routes that a pod, a Service, a policy or a node adds for itself.
 OWN_NETWORK = re.compile(r"iptables \w+ (:|-A )MK-|nftables \w+ mk-|link vethmk|route 10\.42\.[1-9]\d*\.0/24 "
                          r"|route (local )?10\.42\.0\.\d+ dev vethmk\w")

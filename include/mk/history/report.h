@@ -1,0 +1,37 @@
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "mk/history/entry.h"
+
+// What nodes tell a server of their records, and what the server tells a reader.
+namespace mk::history {
+
+inline constexpr char kHistoryPath[] = "/mk/v1/history";  // ?namespace=NAME asks for one namespace
+
+struct Report {
+  Entries items = {};
+  std::vector<std::string> unchecked = {};  // what could not be read, each with its cause
+  bool hides_output = false;                // the reader may not read logs
+
+  static void fields(auto&& field) {
+    field("items", &Report::items, api::record::Form::kAlways);
+    field("unchecked", &Report::unchecked);
+    field("outputHidden", &Report::hides_output);
+  }
+};
+
+// What a reader may see.
+struct Reader {
+  std::string ns = {};  // "": all namespaces
+  // When that namespace was created. Earlier entries belong to another one of the same name.
+  std::string since = {};
+  bool may_read_logs = false, may_read_machines = false;
+};
+
+// The entries of a node's answer that the reader may see. They are bounded, and speak only for that node.
+Result<Entries> entries_for(const Reader& reader, const std::string& node, std::string_view answer);
+
+}  // namespace mk::history
