@@ -65,7 +65,7 @@ const std::vector<HelpTopic>& help_topics() {
       {"volume recover", {"shop/db till"}},
       {"certificate rotate-service-account-key", {"ES256"}},
       {"migrate", {"--from k3s --dry-run"}},
-      {"status", {"", "-o json", "--ports"}},
+      {"status", {"", "-o json", "--disk", "--ports"}},
       {"history", {"", "shop --since 12h"}},
       {"config", {"", "-o json"}},
       {"doctor", {"", "--network"}},

@@ -54,27 +54,59 @@ constexpr WorkloadKind kWorkloadKinds[] = {
     {"ReplicaSet", "/apis/apps/v1/replicasets", template_in_spec<appsv1::ReplicaSet>},
     {"ControllerRevision", "/apis/apps/v1/controllerrevisions", template_of_revision}};
 
-}  // namespace
+struct NamedImage {
+  std::string workload;  // "Deployment shop/web"
+  runtime::Reference reference;
+};
 
-Result<void> check_no_workload_names(const KubeconfigChoice& kubeconfig, const runtime::PushedImage& image) {
-  const auto is_image = [&image](const auto& each) { return runtime::is_pushed_as(image, each); };
+Result<std::vector<NamedImage>> images_of_workloads(const KubeconfigChoice& kubeconfig) {
+  std::vector<NamedImage> out;
   for (const WorkloadKind& kind : kWorkloadKinds) {
-    MK_ASSIGN(const api::Json listed, ask_server(kubeconfig, Question{"GET", kind.path}));
-    const api::Json* items = listed.is_object() ? listed.get_object().if_contains("items") : nullptr;
-    if (items == nullptr || !items->is_array()) continue;
-    for (const api::Json& each : items->get_array()) {
-      const api::Object workload(each);
+    MK_ASSIGN(const auto workloads, list_objects(kubeconfig, kind.path));
+    for (const api::Object& workload : workloads) {
       const PodTemplate found = kind.pod_template(workload);
       if (!found) continue;
       MK_ASSIGN(const api::Json pod, api::parse_json(found.json(), own_data()));
-      if (std::ranges::any_of(runtime::images_of_pod(pod), is_image))
-        return Error(Reason::kConflict,
-                     fmt::format("the {} {} names it, and would get a registry's image instead; change or "
-                                 "delete that first",
-                                 kind.name, workload.key().str()));
+      for (const runtime::Reference& each : runtime::images_of_pod(pod))
+        out.push_back({fmt::format("{} {}", kind.name, workload.key().str()), each});
     }
   }
+  return out;
+}
+
+}  // namespace
+
+Result<void> check_no_workload_names(const KubeconfigChoice& kubeconfig, const runtime::PushedImage& image) {
+  MK_ASSIGN(const auto named, images_of_workloads(kubeconfig));
+  for (const NamedImage& each : named)
+    if (runtime::is_pushed_as(image, each.reference))
+      return Error(
+          Reason::kConflict,
+          fmt::format(
+              "the {} names it, and would get a registry's image instead; change or delete that first",
+              each.workload));
   return ok();
+}
+
+Result<std::int64_t> unused_pushed_bytes(const KubeconfigChoice& kubeconfig) {
+  MK_ASSIGN(const auto pushed, list_objects(kubeconfig, "/apis/images.mk.io/v1/pushedimages"));
+  std::int64_t out = 0;
+  if (pushed.empty()) return out;
+  MK_ASSIGN(auto named, images_of_workloads(kubeconfig));
+  MK_ASSIGN(const auto pods,
+            list_objects(kubeconfig,
+                         "/api/v1/pods?fieldSelector=status.phase!%3DSucceeded,status.phase!%3DFailed"));
+  for (const api::Object& pod : pods) {
+    MK_ASSIGN(const api::Json json, api::parse_json(api::corev1::Pod(pod).json(), own_data()));
+    for (const runtime::Reference& each : runtime::images_of_pod(json)) named.push_back({"", each});
+  }
+  for (const api::Object& each : pushed) {
+    MK_ASSIGN(const runtime::PushedImage image, runtime::read_pushed_image(each));
+    if (std::ranges::none_of(
+            named, [&image](const NamedImage& one) { return runtime::is_pushed_as(image, one.reference); }))
+      out += image.bytes;
+  }
+  return out;
 }
 
 }  // namespace mk::cmd

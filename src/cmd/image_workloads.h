@@ -9,4 +9,7 @@ namespace mk::cmd {
 // kConflict: a workload names the image, even if it has no pod at present.
 Result<void> check_no_workload_names(const KubeconfigChoice& kubeconfig, const runtime::PushedImage& image);
 
+// The sum of the sizes of the pushed images that no workload and no unfinished pod names.
+Result<std::int64_t> unused_pushed_bytes(const KubeconfigChoice& kubeconfig);
+
 }  // namespace mk::cmd

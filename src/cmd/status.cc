@@ -13,6 +13,7 @@
 #include "mk/node/own_programs.h"
 #include "mk/preflight/open_ports.h"
 #include "mk/rt/loop.h"
+#include "status_disk.h"
 #include "status_screen.h"
 #include "usage.h"
 
@@ -115,9 +116,12 @@ int show_ports(const NodeFlags& flags, bool is_json) {
 
 int show_status(std::vector<std::string> arguments) {
   const bool lists_ports = std::erase(arguments, "--ports") > 0;
+  const bool lists_disks = std::erase(arguments, "--disk") > 0;
   AdminFlags flags;
   const Invocation call = read_invocation("status", flags, std::move(arguments));
   if (call.exit_code) return *call.exit_code;
+  if (lists_ports && lists_disks) return refuse_usage("status", "give only one of --ports and --disk");
+  if (lists_disks) return show_disks(flags, call.is_json);
   if (lists_ports && flags.names_cluster())
     return refuse_usage("status",
                         "--ports works only on this machine, so it takes no --kubeconfig or --context");

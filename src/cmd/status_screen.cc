@@ -3,8 +3,12 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cmath>
+#include <functional>
 #include <ranges>
 
+#include "backup_job.h"
+#include "backup_stream.h"
 #include "mk/api/table.h"
 #include "mk/base/strings.h"
 #include "mk/base/terminal_text.h"
@@ -28,14 +32,21 @@ Cells server_cells(const api::Json& server) {
           is_witness ? "witness" : cell(server, "role"), wrong.empty() ? "healthy" : join(wrong, "; ")};
 }
 
+// As df has it: the blocks that are reserved for root do not count, and the share is rounded up.
+std::string fullness(double used, double available) {
+  return fmt::format("{:.0f} % full",
+                     used > 0 ? std::ceil(100 * used / (used + std::max(available, 0.0))) : 0);
+}
+
 Cells node_cells(const api::Json& node) {
   constexpr double kGiB = 1 << 30;
   const auto size = static_cast<double>(api::num(node, "disk.capacityBytes")),
-             available = static_cast<double>(api::num(node, "disk.availableBytes"));
+             available = static_cast<double>(api::num(node, "disk.availableBytes")),
+             told = static_cast<double>(api::num(node, "disk.usedBytes"));
+  const double used = told > 0 ? told : size - available;  // a node of an earlier release does not tell
   return {cell(node, "name"), cell(node, "state"), cell(node, "version"),
           size == 0 ? "disk unknown"
-                    : fmt::format("disk {:.0f} % full, {:.1f} GiB free", 100 - (100 * available / size),
-                                  available / kGiB)};
+                    : fmt::format("disk {}, {:.1f} GiB free", fullness(used, available), available / kGiB)};
 }
 
 std::string data_cell(const api::Json& application, rt::WallTime now) {
@@ -87,8 +98,8 @@ Cells receiver_cells(const api::Json& each) {
 }
 
 // A title with its rows in aligned columns, or with the reason why there are none.
-template <class CellsOf>
-std::string status_section(std::string_view title, std::string_view unknown, const api::JsonArray& items,
+template <class Items, class CellsOf>
+std::string status_section(std::string_view title, std::string_view unknown, const Items& items,
                            CellsOf cells_of, std::string_view none) {
   constexpr std::size_t kRowsMax = 15;
   if (!unknown.empty())
@@ -96,7 +107,7 @@ std::string status_section(std::string_view title, std::string_view unknown, con
   if (items.empty()) return fmt::format("{:<14}{}\n", title, none);
   std::vector<Cells> rows;
   std::map<std::size_t, std::size_t> widths;
-  for (const api::Json& each : std::views::take(items, kRowsMax))
+  for (const auto& each : std::views::take(items, kRowsMax))
     for (std::size_t column = 0; const std::string& text : rows.emplace_back(cells_of(each))) {
       widths[column] = std::max(widths[column], text.size());
       ++column;
@@ -113,7 +124,38 @@ std::string status_section(std::string_view title, std::string_view unknown, con
   return out;
 }
 
+std::vector<Cells> disk_rows(const kubelet::DiskUsage& disk) {
+  const auto sized = [](std::int64_t bytes) { return fmt::format("{:>8}", size_text(bytes)); };
+  std::vector<Cells> out;
+  std::int64_t others = std::max<std::int64_t>(disk.used, 0);
+  for (const kubelet::PartUse& each : disk.parts) {
+    const bool is_of_node = each.part == kubelet::DiskPart::kImages;
+    out.push_back({std::string(api::record::name_of(each.part)), sized(each.bytes),
+                   each.command.empty()
+                       ? ""
+                       : fmt::format("`{}`{} frees up to {}", each.command, is_of_node ? " on this node" : "",
+                                     size_text(each.freeable))});
+    others -= std::clamp<std::int64_t>(each.bytes, 0, others);
+  }
+  out.push_back({"other files", sized(others)});
+  return out;
+}
+
 }  // namespace
+
+std::string disk_screen(const kubelet::DiskReport& report) {
+  constexpr std::size_t kTextMax = 512;
+  const auto brief = [](const std::string& text) { return one_line(text.substr(0, kTextMax)); };
+  std::string out =
+      report.error.empty() ? "" : fmt::format("{:<13} unknown: {}\n", report.node, brief(report.error));
+  for (const kubelet::DiskUsage& disk : report.disks) {
+    out += fmt::format("{:<13} the disk of {} is {}: {} used, {} free\n", report.node, brief(disk.path),
+                       fullness(static_cast<double>(disk.used), static_cast<double>(disk.available)),
+                       size_text(disk.used), size_text(disk.available));
+    out += status_section("", "", disk_rows(disk), std::identity(), "");
+  }
+  return terminal_text(out);
+}
 
 std::string status_screen(const api::Json& status, rt::WallTime now) {
   const auto section = [&status](std::string_view title, std::string_view path, auto cells_of,

@@ -23,6 +23,7 @@ api::JsonArray overview_of_nodes(const Cluster& cluster) {
     const auto told = cluster.diagnoses.find(each.name());
     if (told != cluster.diagnoses.end() && api::num(told->second, "disk.capacityBytes") > 0)
       item["disk"] = api::JsonObject{{"capacityBytes", api::num(told->second, "disk.capacityBytes")},
+                                     {"usedBytes", api::num(told->second, "disk.usedBytes")},
                                      {"availableBytes", api::num(told->second, "disk.availableBytes")}};
     out.emplace_back(std::move(item));
   }

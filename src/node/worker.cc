@@ -238,6 +238,8 @@ kubelet::KubeletOptions kubelet_options(const WorkerOptions& worker) {
   out.local_path_folder = options.storage_path();
   out.trash_retention =
       volumes::parse_retention(options.volume_trash_retention).value_or(out.trash_retention);
+  out.other_directories = {options.data_dir, options.paths().store(), options.paths().snapshots(),
+                           options.paths().pushed_images()};
   out.root_cgroup = options.root_cgroup;
   out.cluster_dns = kubelet::cluster_dns_of(options.kubelet_arg);
   if (out.cluster_dns.empty()) out.cluster_dns = worker.cluster.cluster_dns;

@@ -32,6 +32,10 @@ struct KubeletOptions {
   std::string log_dir = "/var/log/pods";
   std::string log_links;          // folder of links for log collectors ("/var/log/containers"); "": none
   std::string local_path_folder;  // of local-path volumes: a directory each; "": this node keeps none
+  // The other directories of mk that `mk status --disk` measures. They need not exist.
+  struct OtherDirectories {
+    std::string data, store, snapshots, pushed_images;
+  } other_directories;
   std::string root_cgroup;
   std::vector<std::string> cluster_dns;  // "10.43.0.10"
   std::string cluster_domain = "cluster.local";

@@ -6,6 +6,7 @@
 
 #include "mk/api/record.h"
 #include "mk/base/c_string.h"
+#include "mk/base/disk_space.h"
 #include "mk/base/strings.h"
 #include "mk/history/keeper.h"
 #include "mk/history/report.h"
@@ -182,6 +183,7 @@ rt::Task<Result<void>> KubeletServer::route(std::shared_ptr<net::Exchange> excha
     co_return co_await serve_streams(exchange, parts, what == "attach");
   if (what == "portForward" && parts.size() >= 3) co_return co_await serve_ports(exchange, parts);
   if (what == "claimUsage" && parts.size() == 3) co_return co_await serve_claim_usage(exchange, parts);
+  if (what == "disk" && parts.size() == 1) co_return co_await serve_disks(exchange);
   if ("/" + what == volumes::kTrashPath) co_return co_await serve_trash(context_, exchange, parts);
   // Only POST makes access require the verb create.
   if (exchange->request().path() == restic::kJobPath && exchange->request().method == "POST" &&
@@ -381,6 +383,13 @@ rt::Task<Result<void>> KubeletServer::serve_claim_usage(std::shared_ptr<net::Exc
   co_return ok();
 }
 
+rt::Task<Result<void>> KubeletServer::serve_disks(std::shared_ptr<net::Exchange> exchange) {
+  MK_CO_ASSIGN(const DiskReport report, co_await disk_meter_.measure(context_, pods_));
+  net::Response response(200, "application/json", api::to_json(api::record::encode(report)));
+  (void)co_await exchange->respond(std::move(response));
+  co_return ok();
+}
+
 rt::Task<std::string> KubeletServer::diagnosis() {
   auto pods = co_await context_.runtime.containers->usage(UsageDetail::kNone);
   auto volumes = co_await pods_.volume_usage();
@@ -388,9 +397,9 @@ rt::Task<std::string> KubeletServer::diagnosis() {
                    has_policies = context_.options.admit_to_network != nullptr] {
     api::Json out = diagnosis_of(pods, volumes);
     out.as_object()["ignoresNetworkPolicies"] = !has_policies;
-    const FileSystemUsage disk = read_node_usage(dir).files;
-    out.as_object()["disk"] =
-        api::JsonObject{{"capacityBytes", disk.capacity}, {"availableBytes", disk.available}};
+    const DiskSpace disk = disk_space(dir).value_or({});
+    out.as_object()["disk"] = api::JsonObject{
+        {"capacityBytes", disk.size}, {"usedBytes", disk.used}, {"availableBytes", disk.free}};
     return api::to_json(out);
   };
   co_return co_await context_.pool.run(std::move(describe));

@@ -7,6 +7,7 @@
 #include "mk/rt/group.h"
 #include "pods/pod_manager.h"
 #include "server/access.h"
+#include "server/disk_meter.h"
 #include "stats/stats.h"
 #include "stats/usage_history.h"
 
@@ -43,6 +44,7 @@ class KubeletServer {
   rt::Task<std::string> stats_text(std::string which);
   rt::Task<std::string> diagnosis();
   rt::Task<Result<void>> serve_claim_usage(std::shared_ptr<net::Exchange> exchange, Parts parts);
+  rt::Task<Result<void>> serve_disks(std::shared_ptr<net::Exchange> exchange);
   std::string history();
   rt::Task<> remember_usage();
   std::string metrics() const;
@@ -56,6 +58,7 @@ class KubeletServer {
   std::unique_ptr<net::HttpServer> server_;
   CpuRates rates_;
   ContainerFilesMeter container_files_;
+  DiskMeter disk_meter_;
   UsageHistory history_;
   bool remembers_ = false;
   rt::MonoTime history_asked_at_;
