@@ -2,6 +2,7 @@
 
 import os
 import pathlib
+import time
 from typing import Any
 
 import cluster as clusters
@@ -16,6 +17,7 @@ JOBS = "/apis/batch/v1/namespaces/default/jobs"
 DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
 MEMORY = 512 * 10 ** 6
 JOBS_AT_ONCE = 10
+FIRST_COMPACTION = 65  # seconds after a start, which compressed time must not skip
 SIZES = {"JOBS": (10_000, 20), "UPDATES": (200, 4), "CUTS": (50, 2), "PERIODS": (10, 2)}  # in full, and with --quick
 # How far the last period may be above the middle one: a factor, and an amount beside it.
 TOLERANCES = {"anonymous memory": (1.2, 4), "mounts": (1, 0), "descriptors": (1, 8), "store": (1.2, 16)}
@@ -40,6 +42,7 @@ class Site:
         self.machine = SmallMachine(cluster.host.cgroup, MEMORY)
         cluster.server = cluster.host.start(cluster.log, *self.machine.enter(*cluster.server_words()))
         cluster.wait_started(120).api.close()  # that connection has a short timeout
+        self.booted = time.monotonic()
         cluster.wait_ready(cluster.host.name)
 
     def wait_serving(self) -> None:
@@ -108,6 +111,8 @@ def run(bench: Any) -> None:
             site.update_image(number)
         for first in part(jobs)[::JOBS_AT_ONCE]:
             site.run_jobs(range(first, min(first + JOBS_AT_ONCE, part(jobs).stop)), keeps)
+        if not bench.quick:
+            time.sleep(max(0, site.booted + FIRST_COMPACTION - time.monotonic()))
         levels.append(site.levels())
         bench.say(f"period {period + 1} of {periods}: {levels[-1]}")
         for name, value in levels[-1].items():

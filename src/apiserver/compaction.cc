@@ -7,7 +7,8 @@
 namespace mk::apiserver {
 namespace {
 
-constexpr auto kCompactEvery = std::chrono::minutes(5);
+// The first round is short, so that the store of a server that keeps restarting does not grow without limit.
+constexpr auto kFirstRound = std::chrono::minutes(1), kCompactEvery = std::chrono::minutes(5);
 // As in Kubernetes' watch cache: a little more than the minute between a watch's bookmarks.
 constexpr auto kHistoryAge = std::chrono::seconds(75);
 
@@ -18,8 +19,8 @@ rt::Task<> compact_store(Cacher& cacher, rt::Clock& clock) {
   store::Revision keep_from = store.revision();
   RetriedWork work("apiserver", "CompactionFailed", "cannot compact the store");
 
-  for (;;) {
-    co_await clock.sleep_for(kCompactEvery);
+  for (auto round = kFirstRound;; round = kCompactEvery) {
+    co_await clock.sleep_for(round);
     const store::Revision now = store.revision();
     if (keep_from > store.compacted())
       work.record(co_await store.compact(keep_from));

@@ -48,6 +48,8 @@ Maintenance::Maintenance(const Doors& doors, const Options& options, store::Stat
       hooks_(std::move(hooks)) {}
 
 void Maintenance::start() {
+  // A machine that is switched off every night may never write enough in one run.
+  if (worker_) since_trim_ = log_bytes(files_);
   tasks_.spawn("apply what is held", keep_applying());
   if (worker_) tasks_.spawn("check the store", keep_checking());
   keep_reserve();
