@@ -85,7 +85,9 @@ Result<void> show_as_layout(const K3sImage& image, const std::string& k3s_data_d
                             const std::string& folder) {
   MK_TRY(make_dirs(folder, 0700));
   api::JsonObject annotations{{"io.containerd.image.name", api::text(image.name)}};
-  if (!image.pinned) annotations["mk.io/keep"] = "false";
+  // Only a pull records a digest, so an image without one may be in no registry.
+  const bool was_pulled = !image.alias.empty() || image.name.find('@') != std::string::npos;
+  if (was_pulled && !image.pinned) annotations["mk.io/keep"] = "false";
   api::JsonObject entry{{"mediaType", api::text(image.media_type)},
                         {"digest", api::text(image.digest)},
                         {"size", image.size},

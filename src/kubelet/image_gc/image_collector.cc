@@ -87,9 +87,22 @@ std::set<std::string> ImageCollector::look() {
   return in_use;
 }
 
+std::set<std::string> ImageCollector::images_of_ended_pods() const {
+  std::set<std::string> names, out;
+  for (const api::Object& pod : pods_.all_ended())
+    for (const auto containers :
+         {corev1::Pod(pod).spec().init_containers(), corev1::Pod(pod).spec().containers()})
+      for (const auto container : containers) names.emplace(container.image());
+  for (const std::string& name : names)
+    if (const auto image = context_.runtime.images->find(name)) out.insert(image->id);
+  return out;
+}
+
 // Deletes until so much is gone; what shares layers with others frees less than it says.
 rt::Task<std::int64_t> ImageCollector::free_bytes(std::int64_t wanted, rt::Duration age_min) {
-  const auto in_use = look();
+  auto in_use = look();
+  // The next run of a CronJob needs its image, so that goes only if a pull or a pod lacks room.
+  if (wanted != kAll) in_use.merge(images_of_ended_pods());
   const auto images =
       unused_images(context_.runtime.images->list(), in_use, ages_, context_.clock.now(), age_min);
   std::int64_t freed = 0;

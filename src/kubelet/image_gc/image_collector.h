@@ -44,6 +44,7 @@ class ImageCollector {
  private:
   rt::Task<> run();
   std::set<std::string> look();  // who uses what; remembers when
+  std::set<std::string> images_of_ended_pods() const;
   rt::Task<std::int64_t> free_bytes(std::int64_t wanted, rt::Duration age_min);
   rt::Task<std::int64_t> excess();  // the bytes that the thresholds ask to free
   rt::Task<> remove_old_images();
