@@ -161,7 +161,9 @@ Result<history::Report> read_history(const KubeconfigChoice& kubeconfig, history
   if (const auto read = reading.read_nodes(kPatienceSeconds); !read.ok()) {
     // A server of an earlier release lacks the path, but has the other sources.
     if (!read.error().is(Reason::kNotFound) && !read.error().is(Reason::kForbidden))
-      return Error(read.error().reason(), "the server at " + config.server + ": " + read.error().message());
+      return Error(read.error().reason(),
+                   "the server at " + config.server + ": " + read.error().message() +
+                       ". Each node has its own record in agent/history/record of its data directory");
     reading.note_unread("the records of the nodes", read.error());
   }
   reading.read_objects();
@@ -185,6 +187,12 @@ std::optional<rt::WallTime> parse_since(std::string text, rt::WallTime now) {
   if (!wall) return std::nullopt;
   return rt::WallTime(
       api::TimeZone::local().from_local(std::chrono::seconds(rt::unix_seconds(*wall))).time_since_epoch());
+}
+
+// As kubectl spells them.
+bool is_workload_kind(std::string_view word) {
+  const auto kinds = split("pod deployment deploy statefulset sts daemonset ds job cronjob", ' ');
+  return std::ranges::count(kinds, word) > 0;
 }
 
 void print_history(const history::Report& report, const history::Selection& selection) {
@@ -222,7 +230,8 @@ int show_history(std::vector<std::string> arguments) {
       .text("since", since,
             "show this much time, such as 12h or 2d, or what follows a local time, such as \"2027-03-01 "
             "14:00\"")
-      .text("namespace", selection.ns, "show only the applications of this namespace");
+      .text("namespace", selection.ns, "show only the applications of this namespace")
+      .alias("-n", "namespace");
   const Invocation call = read_invocation("history", flags, std::move(arguments));
   if (call.exit_code) return *call.exit_code;
   const auto first = parse_since(since, rt::make_real_clock()->now());
@@ -233,7 +242,8 @@ int show_history(std::vector<std::string> arguments) {
   if (!call.operands.empty()) {
     const std::string& name = call.operands.front();
     const std::size_t slash = name.find('/');
-    if (slash != std::string::npos) selection.ns = name.substr(0, slash);
+    if (slash != std::string::npos && !is_workload_kind(name.substr(0, slash)))
+      selection.ns = name.substr(0, slash);
     selection.application = name.substr(slash + 1);
   }
   const auto report = read_history(flags.kubeconfig(), selection);

@@ -3,11 +3,13 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <filesystem>
 #include <utility>
 
 #include "image_workloads.h"
 #include "json_output.h"
 #include "mk/api/node_ready.h"
+#include "mk/base/advice_steps.h"
 #include "mk/base/strings.h"
 #include "mk/kubelet/disk_report.h"
 #include "status_screen.h"
@@ -15,18 +17,19 @@
 namespace mk::cmd {
 namespace {
 
-const char* freeing_command(kubelet::DiskPart part) {
+Advice freeing_advice(kubelet::DiskPart part, const std::string& node) {
   switch (part) {
     case kubelet::DiskPart::kImages:
-      return "mk images prune";
+      return Advice::next_step(AdviceStep::on_machine("mk images prune"));
     case kubelet::DiskPart::kPushedImages:
-      return "mk images remove NAME";
+      return Advice::next_step(AdviceStep::on_cluster("mk images remove NAME"));
     case kubelet::DiskPart::kTrash:
-      return "mk volume purge ID";
+      return Advice::next_step(AdviceStep::on_cluster("mk volume purge ID"));
     case kubelet::DiskPart::kLogs:
-      return "mk kubectl delete pods -A --field-selector status.phase=Succeeded";
+      return Advice::next_step(AdviceStep::on_cluster(
+          "mk kubectl delete pods -A --field-selector status.phase=Succeeded,spec.nodeName={}", {node}));
     default:
-      return "";
+      return {};
   }
 }
 
@@ -46,11 +49,11 @@ Result<kubelet::DiskReport> ask_for_disks(const pki::Kubeconfig& config, const a
 }
 
 // Only the API knows which pushed images the workloads name.
-void add_advice(kubelet::DiskReport& report, std::int64_t unused_pushed) {
+void add_advice(kubelet::DiskReport& report, std::int64_t unused_pushed, const AdviceReader& reader) {
   for (kubelet::DiskUsage& disk : report.disks)
     for (kubelet::PartUse& each : disk.parts) {
       if (each.part == kubelet::DiskPart::kPushedImages) each.freeable = std::min(each.bytes, unused_pushed);
-      each.command = each.freeable > 0 ? freeing_command(each.part) : "";
+      each.command = each.freeable > 0 ? render(freeing_advice(each.part, report.node), reader).command : "";
     }
 }
 
@@ -65,6 +68,8 @@ int show_disks(const AdminFlags& flags, bool is_json) {
   const auto unused_pushed = unused_pushed_bytes(kubeconfig);
   if (!unused_pushed.ok())
     fail("status", Error(unused_pushed.error()).wrap("cannot tell which pushed images are unused"));
+  AdviceReader reader{.context = kubeconfig.context};
+  if (!kubeconfig.file.empty()) reader.kubeconfig = std::filesystem::absolute(kubeconfig.file).string();
   api::JsonArray items;
   bool is_whole = true;
   for (const api::Object& node : *nodes) {
@@ -72,7 +77,7 @@ int show_disks(const AdminFlags& flags, bool is_json) {
     is_whole &= answer.ok();
     auto report = answer.ok() ? std::move(*answer) : kubelet::DiskReport{.error = answer.error().message()};
     report.node = node.name();
-    add_advice(report, unused_pushed.value_or(0));
+    add_advice(report, unused_pushed.value_or(0), reader);
     if (is_json)
       items.push_back(api::record::encode(report));
     else

@@ -133,8 +133,9 @@ std::vector<Cells> disk_rows(const kubelet::DiskUsage& disk) {
     out.push_back({std::string(api::record::name_of(each.part)), sized(each.bytes),
                    each.command.empty()
                        ? ""
-                       : fmt::format("`{}`{} frees up to {}", each.command, is_of_node ? " on this node" : "",
-                                     size_text(each.freeable))});
+                       : fmt::format("`{}`{} frees up to {}{}", each.command,
+                                     is_of_node ? " on this node" : "", size_text(each.freeable),
+                                     each.part == kubelet::DiskPart::kPushedImages ? " a day later" : "")});
     others -= std::clamp<std::int64_t>(each.bytes, 0, others);
   }
   out.push_back({"other files", sized(others)});

@@ -181,6 +181,10 @@ api::JsonArray applications_of(const Cluster& cluster) {
   std::map<std::tuple<bool, std::string_view, std::string_view, std::string_view>, api::Json> sorted;
   const auto data = data_of_workloads(cluster);
   auto restarts = restarts_by_workload(cluster);
+  std::map<std::string_view, corev1::PodSpec> serving;  // of a ready pod, by the uid of its workload
+  for (const Object& pod : cluster.all("pods"))
+    if (is_ready(corev1::Pod(pod)) && !pod.deleting())
+      serving.try_emplace(workload_of(cluster, pod).uid(), corev1::Pod(pod).spec());
   const auto add = [&](const Object& workload, auto spec, std::int64_t ready, std::int64_t wanted) {
     const std::string_view ns = workload.ns();
     if (ns == "kube-system") return;
@@ -190,7 +194,13 @@ api::JsonArray applications_of(const Cluster& cluster) {
                         : ready > 0       ? "Partly unavailable"
                                           : "Unavailable";
     std::vector<std::string_view> images;
-    for (const auto container : spec.template_().spec().containers()) images.push_back(container.image());
+    // The template may name an image that has never started.
+    const corev1::PodSpec running = serving[workload.uid()];
+    for (const auto container : spec.template_().spec().containers()) {
+      const auto same =
+          running.containers().find_if([container](auto each) { return each.name() == container.name(); });
+      images.push_back((same ? same : container).image());
+    }
     api::Json& application = sorted[{ready >= wanted, ns, workload.name(), workload.kind()}];
     application = api::JsonObject{
         {"kind", api::text(workload.kind())},

@@ -75,7 +75,7 @@ std::optional<Explanation> explain_outdated_secret(const Cluster& cluster, const
       };
       if (secret && std::ranges::any_of(keys, is_later))
         return Explanation{
-            fmt::format("the Secret {} has changed since container {} started, whose variables "
+            fmt::format("the Secret {} was written after container {} started, whose variables "
                         "keep the earlier values",
                         secret.name(), status.name()),
             replace_pods(cluster, object, "if those values have changed: replaces the pods")};

@@ -46,7 +46,8 @@ TEST_CASE("A crash loop is one entry with its first and its last output") {
   Entries entries;
   CHECK(add_entry(entries, crash("a", "till", 0s, "corrupt\n")) == Change::kNews);
   for (int i = 1; i <= 100; ++i)
-    CHECK(add_entry(entries, crash("a", "till", i * 5min, "locked\n")) == Change::kRepetition);
+    CHECK(add_entry(entries, crash("a", "till", i * 5min, "locked\n")) ==
+          (i < 3 ? Change::kNews : Change::kRepetition));
   CHECK(timeline_text(entries, {}) ==
         "2027-01-01 00:00:00  a/till: exited, 101 times until 08:20:00\n"
         "    | corrupt\n    the last time:\n    | locked\n");
@@ -66,6 +67,43 @@ TEST_CASE("A noisy namespace pushes out only its own entries") {
   CHECK(entries.at(1).kind == Kind::kPowerCut);
   CHECK(entries.size() > 100);
   CHECK(record_text({{}, entries}).size() <= kRecordBytesMax);
+}
+
+TEST_CASE("A full record keeps its newest failure, even if that is the largest") {
+  Entries entries;
+  for (int i = 0; i < 600; ++i)
+    add_entry(entries, crash("a", std::to_string(i), i * 1min, std::string(300, 'x')));
+  add_entry(entries, crash("a", "ledger", 11h, std::string(1000, 'x')));
+  CHECK(entries.back().application == "ledger");
+  CHECK(entries.front().application != "0");
+}
+
+TEST_CASE("A namespace that was created again shows only its own part of a crash loop") {
+  Report answer;
+  add_entry(answer.items, crash("a", "till", 0s, "earlier"));
+  add_entry(answer.items, crash("a", "till", 10min, "later"));
+  const auto seen = entries_for({"a", after(5min), true}, "n", api::to_json(api::record::encode(answer)));
+  CHECK(timeline_text(seen.value(), {}) == "2027-01-01 00:10:00  a/till: exited (node n)\n    | later\n");
+}
+
+TEST_CASE("A warning finds its application without any object, and a rollback has its own time") {
+  Sources sources;
+  for (const std::string about : {"Pod, name: shop-7f948b8856-x2x9z", "Pod, name: shop-bcdf2",
+                                  "Pod, name: shop-admin", "Node, name: van"})
+    sources.warnings.push_back(object_of("{metadata: {namespace: default}, involvedObject: {kind: " + about +
+                                         "}, message: '" + about + "', firstTimestamp: '" + after(0s) +
+                                         "'}"));
+  const auto revision = [](int number, rt::Duration created, rt::Duration written) {
+    return object_of("{revision: " + std::to_string(number) +
+                     ", metadata: {namespace: default, creationTimestamp: '" + after(created) +
+                     "', managedFields: [{time: '" + after(written) +
+                     "'}], ownerReferences: [{controller: true, name: shop, uid: u}]}}");
+  };
+  sources.controller_revisions = {revision(3, 1h, 3h), revision(2, 2h, 2h)};
+  const Entries entries = timeline(sources, {"default", "shop"});
+  CHECK(entries.size() == 5);
+  CHECK(entries.back().what == "rollback, as revision 3");
+  CHECK(entries.back().time == after(3h));
 }
 
 TEST_CASE("A start tells how the earlier run has ended") {

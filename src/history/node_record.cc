@@ -38,6 +38,19 @@ auto& largest_of(auto& shares) {
   return std::ranges::max_element(shares, {}, [](const auto& each) { return each.second.bytes; })->second;
 }
 
+// The only entry of the largest application may be the newest, and be large because it explains much.
+ApplicationShare& giving_way(NamespaceShare& ns, const Entries& entries, const std::string& week_ago) {
+  const auto end_of_first = [&entries](const ApplicationShare& share) -> std::string_view {
+    return share.indexes.empty() ? std::string_view("~")
+                                 : std::string_view(entries[share.indexes.front()].until);  // "~" sorts last
+  };
+  ApplicationShare& largest = largest_of(ns.applications);
+  ApplicationShare& oldest = std::ranges::min_element(ns.applications, {}, [&](const auto& each) {
+                               return end_of_first(each.second);
+                             })->second;
+  return largest.indexes.size() == 1 || end_of_first(oldest) < week_ago ? oldest : largest;
+}
+
 }  // namespace
 
 Entries entries_of_start(const std::optional<Run>& earlier, const Run& present) {
@@ -60,8 +73,13 @@ Entries entries_of_start(const std::optional<Run>& earlier, const Run& present) 
 Change add_entry(Entries& entries, Entry entry) {
   const auto earlier = std::find_if(entries.rbegin(), entries.rend(),
                                     [&entry](const Entry& each) { return repeats(each, entry); });
-  const Change change = earlier == entries.rend() ? Change::kNews : Change::kRepetition;
-  if (change == Change::kRepetition) {
+  Change change = Change::kNews;
+  if (earlier != entries.rend()) {
+    // The first few failures often differ, and the later ones only in their times.
+    constexpr std::int64_t kDistinctMax = 3;
+    const bool says_more =
+        earlier->count < kDistinctMax && !entry.output.empty() && entry.output != earlier->output;
+    if (!says_more) change = Change::kRepetition;
     fold_into(*earlier, std::move(entry));
   } else {
     entry.count = std::max<std::int64_t>(entry.count, 1);
@@ -90,10 +108,12 @@ void fit(Entries& entries, std::size_t bytes_max) {
     application.bytes += size_of(each);
     application.indexes.push_back(index++);
   }
+  const auto newest = rt::parse_time(std::ranges::max(entries, {}, &Entry::until).until);
+  const std::string week_ago = rt::format_time(newest.value_or(rt::WallTime()) - std::chrono::days(7));
   std::vector<bool> is_removed(entries.size());
   while (total > bytes_max) {
     NamespaceShare& ns = largest_of(shares);
-    ApplicationShare& application = largest_of(ns.applications);
+    ApplicationShare& application = giving_way(ns, entries, week_ago);
     const std::size_t index = application.indexes.front(), bytes = size_of(entries[index]);
     application.indexes.pop_front();
     is_removed[index] = true;

@@ -20,6 +20,15 @@ namespace corev1 = api::corev1;
 constexpr char kRevision[] = "deployment.kubernetes.io/revision";
 constexpr char kEarlierRevisions[] = "deployment.kubernetes.io/revision-history";
 
+// Kubernetes makes the suffix of a pod and the hash of a ReplicaSet of these characters, which spell no
+// words.
+std::string_view without_generated(std::string_view name, std::size_t size_min, std::size_t size_max) {
+  const std::size_t dash = name.find_last_not_of("bcdfghjklmnpqrstvwxz2456789");
+  if (dash == std::string_view::npos || name[dash] != '-') return name;
+  const std::size_t size = name.size() - dash - 1;
+  return size >= size_min && size <= size_max ? name.substr(0, dash) : name;
+}
+
 // Finds the application of an object by its name, because the object may be gone.
 class Applications {
  public:
@@ -32,7 +41,10 @@ class Applications {
     const std::string_view owner = object.kind() == "Pod" ? name.substr(0, name.rfind('-')) : name;
     for (const std::string_view each : {name, owner})
       if (const auto found = by_name_.find({ns, each}); found != by_name_.end()) return found->second;
-    return without_schedule(owner) == owner ? name : without_schedule(owner);
+    if (without_schedule(owner) != owner) return without_schedule(owner);
+    const std::string_view parent = object.kind() == "Pod" ? without_generated(name, 5, 5) : name;
+    const bool may_have_hash = object.kind() == "ReplicaSet" || parent != name;
+    return may_have_hash ? without_generated(parent, 8, 10) : parent;
   }
 
  private:
@@ -79,15 +91,28 @@ void add_deployment_rollouts(const Sources& sources, Applications& applications,
   }
 }
 
-// The revision of a StatefulSet or a DaemonSet is a patch with the whole template.
+// The revision of a StatefulSet or a DaemonSet is a patch with the whole template. A rollback gives an
+// earlier revision the highest number, so only its last write has that time.
 void add_other_rollouts(const Sources& sources, Applications& applications, Entries& out) {
-  for (const api::Object& each : sources.controller_revisions) {
-    const appsv1::ControllerRevision revision(each);
+  std::vector<appsv1::ControllerRevision> revisions(sources.controller_revisions.begin(),
+                                                    sources.controller_revisions.end());
+  std::ranges::stable_sort(revisions, {}, &appsv1::ControllerRevision::revision);
+  std::map<std::string_view, std::string> last_times;  // by the owner's uid
+  for (const appsv1::ControllerRevision revision : revisions) {
     const auto owner = api::controller_of(revision.metadata());
     if (!owner) continue;
-    applications.add(each.ns(), owner.name(), owner.name());
-    out.push_back(rollout_entry(revision.metadata(), appsv1::DaemonSet(revision.data()).spec().template_(),
-                                fmt::format("rollout of revision {}", revision.revision())));
+    applications.add(revision.metadata().ns(), owner.name(), owner.name());
+    Entry entry = rollout_entry(revision.metadata(), appsv1::DaemonSet(revision.data()).spec().template_(),
+                                fmt::format("rollout of revision {}", revision.revision()));
+    std::string& last = last_times[owner.uid()];
+    if (entry.time < last) {
+      entry.what = fmt::format("rollback, as revision {}", revision.revision());
+      entry.time = last;
+      for (const auto write : revision.metadata().managed_fields())
+        entry.time = std::max(entry.time, std::string(write.time()));
+    }
+    last = entry.time;
+    out.push_back(std::move(entry));
   }
 }
 
@@ -101,6 +126,7 @@ Entry warning_entry(corev1::Event event, const Applications& applications) {
       .what = fmt::format("{} {}: {}", about.kind(), event.reason(), event.message()),
       .until = std::string(event.series() ? event.series().last_observed_time() : event.last_timestamp()),
       .count = std::max<std::int64_t>({1, event.count(), event.series().count()}),
+      .node = std::string(about.kind() == "Node" && ns == "default" ? about.name() : ""),
       .ns = std::string(ns),
       .application = std::string(applications.of(ns, about)),
       .pod = std::string(about.kind() == "Pod" ? about.name() : "")};
@@ -112,8 +138,10 @@ Entry warning_entry(corev1::Event event, const Applications& applications) {
 
 bool is_selected(const Selection& selection, const Entry& entry) {
   if (entry.until < selection.since) return false;
-  return entry.ns.empty() || ((selection.ns.empty() || entry.ns == selection.ns) &&
-                              (selection.application.empty() || entry.application == selection.application));
+  const bool is_about_node = entry.kind == Kind::kWarning && !entry.node.empty();
+  return entry.ns.empty() || is_about_node ||
+         ((selection.ns.empty() || entry.ns == selection.ns) &&
+          (selection.application.empty() || entry.application == selection.application));
 }
 
 Entries folded(Entries entries) {

@@ -38,9 +38,9 @@ Change add_entry(Entries& entries, Entry entry);
 // Whether an entry about the same container covers the time of this one.
 bool covers(const Entries& entries, const Entry& entry);
 
-// Removes entries until the rest fits. Each is the oldest of the largest application of the largest
-// namespace, so a noisy one loses its own. The machine counts as a namespace, and each kind as an
-// application.
+// Removes entries until the rest fits. Each is of the largest namespace, and is older than a week or else the
+// oldest of its largest application, so a noisy one loses its own. The machine counts as a namespace, and
+// each kind as an application.
 void fit(Entries& entries, std::size_t bytes_max);
 
 struct NodeRecord {

@@ -6,8 +6,8 @@
 
 namespace mk::kubelet {
 
-std::optional<std::string> failure_of(const ContainerStatus& status, const ContainerRun& run,
-                                      bool is_adopted) {
+std::optional<std::string> failure_of(const ContainerStatus& status, const ContainerRun& run, bool is_adopted,
+                                      bool must_keep_running) {
   constexpr int kSignalled = 128;
   if (!run.failure.empty()) return run.failure;
   if (status.oom_killed && status.exit_code != 0) return "was killed for lack of memory";
@@ -16,7 +16,8 @@ std::optional<std::string> failure_of(const ContainerStatus& status, const Conta
   // An earlier mk, or `mk stop-pods`, may have sent these signals.
   const bool may_be_stopped =
       status.exit_code == kSignalled + SIGTERM || status.exit_code == kSignalled + SIGKILL;
-  if (status.exit_code == 0 || (is_adopted && may_be_stopped)) return std::nullopt;
+  const bool has_succeeded = status.exit_code == 0 && (is_adopted || !must_keep_running);
+  if (has_succeeded || (is_adopted && may_be_stopped)) return std::nullopt;
   if (status.signal != 0) return fmt::format("was killed by signal {}", status.signal);
   return fmt::format("exited with code {}", status.exit_code);
 }

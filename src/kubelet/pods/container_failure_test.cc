@@ -9,6 +9,7 @@ TEST_CASE("a container has failed unless it succeeded or was told to stop") {
   status.state = ContainerState::kExited;
   ContainerRun run;
   CHECK_FALSE(failure_of(status, run, false));
+  CHECK(failure_of(status, run, false, true) == "exited with code 0");
   status.exit_code = 3;
   CHECK(failure_of(status, run, true) == "exited with code 3");
   status.exit_code = 137;

@@ -1,5 +1,6 @@
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "mk/base/log.h"
@@ -20,6 +21,14 @@ history::Entry history_entry(const api::Object& pod, history::Kind kind, std::st
           .pod = std::string(pod.name())};
 }
 
+bool must_keep_running(api::corev1::Pod pod, std::string_view name) {
+  const auto is_restarted = [name](api::corev1::Container each) {
+    return each.name() == name && each.restart_policy().text().empty();
+  };
+  return pod.spec().restart_policy() == api::corev1::RestartPolicy::kAlways &&
+         std::ranges::any_of(pod.spec().containers(), is_restarted);
+}
+
 }  // namespace
 
 void PodWorker::record_eviction(const std::string& message) const {
@@ -33,7 +42,8 @@ rt::Task<> PodWorker::record_failures(const PodSnapshot& snapshot) {
   for (const ContainerStatus& status : snapshot.containers) {
     if (!ended(status) || run_of(status).is_end_judged) continue;
     const bool is_adopted = stage_ == PodStage::kAdopting;
-    const auto failure = failure_of(status, run_of(status), is_adopted);
+    const auto failure =
+        failure_of(status, run_of(status), is_adopted, must_keep_running(spec(), status.name));
     run_of(status).is_end_judged = !failure;
     if (!failure) continue;
     auto entry = history_entry(pod(), history::Kind::kContainerFailed,

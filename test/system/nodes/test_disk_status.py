@@ -58,6 +58,8 @@ class DiskStatus(BackupCase):
         eventually(self.agrees, 40)
 
         before = self.disk()[1]
+        for name in freeable - {"images"}:
+            self.assertIn(" --kubeconfig /", before[name]["command"], "the shell's own cluster may be another one")
         for name in sorted(freeable):
             shell(cluster, before[name]["command"].replace("NAME", "example.com/spare:1").replace("ID", "default/gone"))
         eventually(lambda: not any("command" in each for each in self.disk()[1].values()), 30, "nothing left to free")

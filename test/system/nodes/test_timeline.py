@@ -42,8 +42,10 @@ class Timeline(unittest.TestCase):
         for space in (mine, other):
             self.crash(space)
         eventually(lambda: shell(cluster, f"mk status | grep '{mine}/till .*tools.* 1 restart, '"), 40, "the restart")
-        shell(cluster, f"kubectl -n {mine} delete deployment till --cascade=foreground")
-        shown = shell(cluster, f"mk history {mine}/till --since 1h").stdout
+        shell(cluster, f"""kubectl -n {mine} rollout status deployment till; kubectl -n {mine} set image deployment/till main=none
+                           mk status | grep '{mine}/till .*tools'
+                           kubectl -n {mine} delete deployment till --cascade=foreground""")
+        shown = shell(cluster, f"mk history -n {mine} deployment/till --since 1h").stdout
         self.assertRegex(shown, rf"{mine}/till: container main exited with code 3 \(image \S*tools\S*, pod till-\S+, node ")
         self.assertIn("\n    | ledger is corrupt^[[2J\n", shown)
         self.assertNotIn(other, shown)
