@@ -62,6 +62,11 @@ void add_problem(std::map<std::string, Finding>& out, const std::string& key, Fi
 }
 
 void add_recorded_problems(const DestinationRecord& record, std::map<std::string, Finding>& out) {
+  if (const std::string foreign = describe_foreign(record); !foreign.empty())
+    add_problem(out, record.name,
+                {"", "BackupDestinationShared", foreign,
+                 run_on_cluster("mk backup list",
+                                "stop one of the two clusters, and delete its backups when you need none")});
   if (record.has_lost_backups())
     add_problem(out, record.name,
                 {"", "BackupMissing",
@@ -271,7 +276,7 @@ api::Json Status::summary() const {
     // Only the server that has made or listed a backup knows its time.
     const bool has_newer =
         record != records.end() && std::ranges::any_of(record->backups, [&each](const KnownBackup& known) {
-          return known.presence == Presence::kPresent &&
+          return known.presence == Presence::kPresent && !known.is_foreign &&
                  known.number > (each.newest ? each.newest->number : 0);
         });
     items.push_back(

@@ -163,7 +163,7 @@ inline constexpr FindingReasonRow kFindingReasons[] = {
      "the newest backup was made, but [may not help](backup.md#checks-and-warnings)"},
     {"BackupPruneFailed", Severity::kWarning, "old backups were not deleted"},
     {"BackupDestinationShared", Severity::kWarning,
-     "a restored copy of this cluster writes to the same destination"},
+     "a destination has backups of [a former server or a restored copy](recovery.md#an-old-server-returns)"},
     {"BackupPasswordNotSaved", Severity::kWarning, "only the servers have the password of the backups"},
     {"VolumeBackupFailed", Severity::kCritical, "the last backup failed for one claim"},
     {"VolumeBackupInconsistent", Severity::kWarning, "the newest backup of a claim is not of one instant"},

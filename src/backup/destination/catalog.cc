@@ -83,7 +83,7 @@ Result<Listing> Catalog::survey() const {
       if (number("number") > 0)
         out.backups.push_back({each.id, number("number"), each.tag("time"), each.tag("site"),
                                each.tag("server"), number("volumes"), number("bytes"), number("problems"),
-                               name});
+                               name, each.tag("cluster"), each.tag("line")});
     }
     for (const auto& [id, path] : files) out.unreadable.push_back({.snapshot = id, .repository = name});
   }
@@ -106,7 +106,7 @@ Result<Manifest> Catalog::load(const Listed& backup) const {
 }
 
 Result<Listed> Catalog::save(const Manifest& manifest, const std::string& directory,
-                             const std::string& repository) const {
+                             const std::string& repository, const std::string& line) const {
   const std::string text = api::to_json(manifest.to_json()) + "\n";
   MK_TRY(write_file(directory + "/" + kManifestFile, text, 0600));
   std::int64_t volumes = 0, bytes = 0;
@@ -121,11 +121,12 @@ Result<Listed> Catalog::save(const Manifest& manifest, const std::string& direct
       manifest.server,
       {fmt::format("number={}", manifest.number), "time=" + manifest.time, "site=" + manifest.site,
        "cluster=" + manifest.cluster, "server=" + manifest.server, fmt::format("volumes={}", volumes),
-       fmt::format("bytes={}", bytes), fmt::format("problems={}", problems)},
+       fmt::format("bytes={}", bytes), fmt::format("problems={}", problems), "line=" + line},
       {"--force"}};
   MK_ASSIGN(const restic::Saved saved, program(repository).backup(request));
-  const Listed out{saved.snapshot, manifest.number, manifest.time, manifest.site, manifest.server,
-                   volumes,        bytes,           problems,      repository};
+  const Listed out{saved.snapshot,  manifest.number,  manifest.time, manifest.site,
+                   manifest.server, volumes,          bytes,         problems,
+                   repository,      manifest.cluster, line};
   // restic's cache would answer in place of the destination.
   const auto read = saved.unread.empty() ? Catalog(destination_, "", control_, kib_per_second_).load(out)
                                          : Result<Manifest>(Error(Reason::kInternalError, saved.unread));

@@ -21,6 +21,8 @@ struct Listed {
   std::string time = {}, site = {}, server = {};
   std::int64_t volumes = 0, bytes = 0, problems = 0;
   std::string repository = kSiteRepository;  // or a later generation of it
+  std::string cluster = {};
+  std::string line = {};  // an Ancestry (line.h); v1.37.3+mk.5 has recorded none
 
   bool fits(const Choice& choice) const {
     return (choice.number == 0 || number == choice.number) && (choice.until.empty() || time <= choice.until);
@@ -34,7 +36,8 @@ struct Listing {
   std::vector<std::string> repositories = {};  // the generations that exist, the oldest first
   std::vector<Listed> backups = {};            // the oldest first
   std::vector<Listed> unreadable = {};         // They have only a snapshot and a repository.
-  bool has_later_password = false;  // The password has changed to an unknown one, which newer backups need.
+  bool has_later_password = false;   // The password has changed to an unknown one, which newer backups need.
+  std::vector<Listed> foreign = {};  // A Ledger moves the backups of other lines here.
 };
 
 Error later_password_error(const std::string& address);
@@ -62,8 +65,8 @@ class Catalog {
   Result<Listing> survey() const;
   Result<Manifest> load(const Listed& backup) const;
   // Adds the manifest to `directory`, saves that as a backup, and reads the manifest back.
-  Result<Listed> save(const Manifest& manifest, const std::string& directory,
-                      const std::string& repository) const;
+  Result<Listed> save(const Manifest& manifest, const std::string& directory, const std::string& repository,
+                      const std::string& line) const;
 
   // The paths of a repository's snapshots by their ids. That is much quicker than opening the repository.
   Result<std::map<std::string, std::string>> snapshot_files(const std::string& repository) const;

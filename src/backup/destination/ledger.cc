@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "destination/own_line.h"
 #include "mk/api/editors/corev1.h"
 #include "mk/api/resource.h"
 #include "mk/base/ids.h"
@@ -31,14 +32,20 @@ bool is_own_record(const Run& run, const DestinationRecord& record) {
 void load_manifests(Ledger& ledger, std::map<std::string, std::string>& errors) {
   for (Listed& each : std::exchange(ledger.listing.backups, {})) {
     const auto manifest = ledger.catalog.load(each);
-    if (manifest.ok()) ledger.manifests.push_back(manifest->summary());
-    if (!manifest.ok()) errors[each.snapshot] = manifest.error().message();
-    (manifest.ok() ? ledger.listing.backups : ledger.listing.unreadable).push_back(std::move(each));
+    if (!manifest.ok()) {
+      errors[each.snapshot] = manifest.error().message();
+      ledger.listing.unreadable.push_back(std::move(each));
+      continue;
+    }
+    const bool is_own = belongs_to(each, ledger.ancestry);
+    (is_own ? ledger.manifests : ledger.foreign_manifests).push_back(manifest->summary());
+    (is_own ? ledger.listing.backups : ledger.listing.foreign).push_back(std::move(each));
   }
 }
 
 Result<Ledger> compare_destination(Ledger out, const std::vector<DestinationRecord>& known,
-                                   const std::string& site, const std::vector<std::string>& addresses) {
+                                   const std::string& site, const Line& line,
+                                   const std::vector<std::string>& addresses) {
   const Destination& destination = out.catalog.destination();
   auto listing = out.catalog.survey();
   if (listing.ok() && listing->has_later_password) listing = later_password_error(destination.text());
@@ -55,6 +62,7 @@ Result<Ledger> compare_destination(Ledger out, const std::vector<DestinationReco
   std::tie(out.record.mount_point, out.record.file_system) = destination.disk();
   MK_ASSIGN(out.record, identify(known, out.record, out.listing, addresses));
   std::map<std::string, std::string> errors;
+  out.ancestry = line.in(destination.text(), out.listing.backups);
   load_manifests(out, errors);
   out.record.compare(out.listing);
   // A restored store lacks the damage that was found after its snapshot.
@@ -75,10 +83,36 @@ Result<Ledger> compare_destination(Ledger out, const std::vector<DestinationReco
 
 }  // namespace
 
+std::set<std::string> Ledger::shared_backups() const {
+  std::vector<Listed> all = listing.backups;
+  all.insert(all.end(), listing.foreign.begin(), listing.foreign.end());
+  std::set<std::string> out, clusters;
+  for (auto other = listing.foreign.rbegin(); other != listing.foreign.rend(); ++other) {
+    if (!clusters.insert(other->cluster).second) continue;
+    const Ancestry theirs = ancestry_of(*other, all);
+    for (const Listed& each : listing.backups)
+      if (belongs_to(each, theirs)) out.insert(each.snapshot);
+  }
+  return out;
+}
+
+void Ledger::take_foreign(std::int64_t number) {
+  for (auto i = std::ssize(listing.foreign); i-- > 0;) {
+    const auto backup = listing.foreign.begin() + i;
+    const auto manifest = foreign_manifests.begin() + i;
+    if (backup->number != number) continue;
+    listing.backups.insert(listing.backups.begin(), std::move(*backup));
+    manifests.insert(manifests.begin(), std::move(*manifest));
+    listing.foreign.erase(backup);
+    foreign_manifests.erase(manifest);
+  }
+}
+
 std::map<std::string, std::set<std::string>> Ledger::named_snapshots() const {
   std::map<std::string, std::set<std::string>> out;
-  for (const Manifest& manifest : manifests)
-    for (const Entry* entry : manifest.copies()) out[entry->repository].insert(entry->snapshot);
+  for (const auto* list : {&manifests, &foreign_manifests})
+    for (const Manifest& manifest : *list)
+      for (const Entry* entry : manifest.copies()) out[entry->repository].insert(entry->snapshot);
   return out;
 }
 
@@ -174,11 +208,13 @@ rt::Task<Result<Ledger>> open_ledger(const Run& run, std::string address) {
   MK_CO_ASSIGN(const Catalog catalog, co_await run.open_catalog(address));
   MK_CO_ASSIGN(const auto known, co_await read_records(run, false));
   MK_CO_ASSIGN(const std::string site, co_await site_id(run));
+  MK_CO_ASSIGN(const Line line, co_await own_line(run));
   Ledger seen{catalog, {.address = address, .cluster = run.server.files.cluster_id}};
   if (catalog.destination().is_directory()) seen.record.server = snapshots::node_name_of(run.server.options);
-  co_return co_await run.blocking([seen, known, site, addresses = run.server.options.backup_destinations] {
-    return compare_destination(seen, known, site, addresses);
-  });
+  co_return co_await run.blocking(
+      [seen, known, site, line, addresses = run.server.options.backup_destinations] {
+        return compare_destination(seen, known, site, line, addresses);
+      });
 }
 
 rt::Task<Result<std::vector<std::string>>> accept_loss(const Run& run, std::string address) {

@@ -2,6 +2,7 @@
 
 #include <optional>
 
+#include "destination/line.h"
 #include "destination/record.h"
 #include "run.h"
 
@@ -14,8 +15,14 @@ struct Ledger {
   Listing listing = {};                  // A backup whose manifest cannot be read is among the unreadable.
   std::vector<Manifest> manifests = {};  // the summaries of listing.backups
   std::int64_t last_number = 0;          // of all destinations
+  Ancestry ancestry = {};                // of this cluster
+  std::vector<Manifest> foreign_manifests = {};  // the summaries of listing.foreign
 
-  // The snapshots that the backups name, by repository.
+  // The backups of this cluster that another line has as its ancestors too.
+  std::set<std::string> shared_backups() const;
+  // Makes the foreign backups of this number the oldest own ones, so that they can be deleted.
+  void take_foreign(std::int64_t number);
+  // The snapshots that the backups of all lines name, by repository.
   std::map<std::string, std::set<std::string>> named_snapshots() const;
   // The repository that gets the next backup's own files.
   std::string site_repository() const;

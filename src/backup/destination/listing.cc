@@ -7,9 +7,11 @@
 #include <boost/json/object.hpp>
 
 #include "destination/ledger.h"
+#include "destination/own_line.h"
 #include "destination/password.h"
 #include "destination/password_epochs.h"
 #include "destination/spare_files.h"
+#include "mk/base/strings.h"
 #include "mk/base/temp_dir.h"
 
 namespace mk::backup {
@@ -40,12 +42,22 @@ std::string known_damage(const Located& each, const std::vector<DestinationRecor
 }
 
 api::Json describe_all(const AllBackups& all, const std::vector<DestinationRecord>* records) {
+  std::vector<Located> shown = all.backups;
+  std::set<std::string> foreign;
+  for (const Located& each : all.foreign) {
+    foreign.insert(each.backup.snapshot);
+    const auto is_older = [&each](const Located& other) {
+      return other.backup.order() < each.backup.order();
+    };
+    shown.insert(std::ranges::find_if(shown, is_older), each);
+  }
   api::JsonArray items;
-  for (auto each = all.backups.rbegin(); each != all.backups.rend(); ++each) {
+  for (auto each = shown.rbegin(); each != shown.rend(); ++each) {
     api::JsonObject item = describe_backup(*each);
     if (records != nullptr) {
       const std::string damage = known_damage(*each, *records);
       item["state"] = !damage.empty() ? "Damaged" : each->backup.problems > 0 ? "Incomplete" : "Good";
+      if (foreign.contains(each->backup.snapshot)) item["state"] = "Foreign";
       if (!damage.empty()) {
         item["damage"] = api::text(damage);
         item["problems"] = each->backup.problems + 1;
@@ -110,7 +122,7 @@ void note_absent_backups(AllBackups& all, const std::vector<DestinationRecord>& 
     std::int64_t number = 0;
     for (const KnownBackup& known : record.backups) {
       const auto is_it = [&known](const Located& each) { return each.backup.snapshot == known.snapshot; };
-      if (known.presence == Presence::kPresent && known.number > newest &&
+      if (known.presence == Presence::kPresent && !known.is_foreign && known.number > newest &&
           std::ranges::none_of(all.backups, is_it))
         number = std::max(number, known.number);
     }
@@ -122,7 +134,47 @@ void note_absent_backups(AllBackups& all, const std::vector<DestinationRecord>& 
   }
 }
 
+// An own backup of that number goes first.
+void admit_named_backup(AllBackups& all, std::int64_t number) {
+  const auto number_of = [](const Located& each) { return each.backup.number; };
+  const auto named = std::ranges::find(all.foreign, number, number_of);
+  if (named == all.foreign.end() || std::ranges::count(all.backups, number, number_of) > 0) return;
+  all.notes.push_back(
+      fmt::format("backup {} is not this cluster's: a former server or a restored copy has made it on {}",
+                  number, named->backup.server));
+  all.backups.push_back(*named);
+}
+
 }  // namespace
+
+std::vector<Listed> AllBackups::of_site(const std::string& site) const {
+  std::vector<Listed> out;
+  for (const Located& each : backups)
+    if (each.backup.site == site) out.push_back(each.backup);
+  return out;
+}
+
+void AllBackups::keep_line(const std::string& site, const Line& line) {
+  std::map<std::string, std::vector<Listed>> by_address;
+  for (const auto& [catalog, backup] : backups)
+    if (backup.site == site) by_address[catalog.destination().text()].push_back(backup);
+  std::map<std::string, Ancestry> ancestries;
+  for (const auto& [address, listed] : by_address) ancestries[address] = line.in(address, listed);
+  for (Located& each : std::exchange(backups, {})) {
+    const bool is_foreign =
+        each.backup.site == site && !belongs_to(each.backup, ancestries[each.catalog.destination().text()]);
+    (is_foreign ? foreign : backups).push_back(std::move(each));
+  }
+}
+
+std::string describe_divergence(std::span<const Listed> backups) {
+  std::vector<std::string> ends;
+  for (const Listed& each : ends_of_lines(backups))
+    ends.push_back(fmt::format("backup {}, made {} on {}", each.number, each.time, each.server));
+  if (ends.size() < 2) return "";
+  return "after a restore, several servers have continued this site with different data. Their newest are " +
+         join(ends, ", and ");
+}
 
 std::span<const Located> AllBackups::before(const Manifest& manifest) const {
   const auto found = std::ranges::find_if(backups, [&manifest](const Located& each) {
@@ -160,11 +212,12 @@ Result<AllBackups> find_backups(const instance::Options& options, const std::str
   return out;
 }
 
-rt::Task<Result<AllBackups>> find_backups(const Run& run) {
+rt::Task<Result<AllBackups>> find_backups(const Run& run, std::int64_t number) {
   run.show("the list of backups");
   MK_CO_TRY(co_await fetch_shared_password(run));
   MK_CO_ASSIGN(const std::string site, co_await site_id(run));
   MK_CO_ASSIGN(const auto records, co_await read_records(run, false));
+  MK_CO_ASSIGN(const Line line, co_await own_line(run));
   instance::Options options = run.server.options;
   std::vector<std::string> notes;
   for (const std::string& address : run.server.options.backup_destinations) {
@@ -179,11 +232,13 @@ rt::Task<Result<AllBackups>> find_backups(const Run& run) {
     return find_backups(options, root + "/transit", root + "/cache", control);
   }));
   out.notes.insert(out.notes.end(), notes.begin(), notes.end());
+  out.keep_line(site, line);
   // The numbers of another site's backups say nothing about their age.
-  const auto foreign = std::ranges::stable_partition(
+  const auto others = std::ranges::stable_partition(
       out.backups, [&site](const Located& each) { return each.backup.site == site; });
-  settle_order({out.backups.begin(), foreign.begin()}, run.now(), out.notes);
+  settle_order({out.backups.begin(), others.begin()}, run.now(), out.notes);
   note_absent_backups(out, records);
+  admit_named_backup(out, number);
   co_return out;
 }
 
@@ -239,8 +294,10 @@ rt::Task<Result<Catalog>> open_catalog_with(const Run& run, Entry entry) {
 Result<api::Json> list_backups(const instance::Options& options) {
   const TempDir scratch;
   MK_TRY(scratch.created());
-  MK_ASSIGN(const AllBackups all,
-            find_backups(options, scratch.path(), "", std::make_shared<restic::Control>()));
+  MK_ASSIGN(AllBackups all, find_backups(options, scratch.path(), "", std::make_shared<restic::Control>()));
+  if (!all.backups.empty())
+    if (std::string why = describe_divergence(all.of_site(all.backups.front().backup.site)); !why.empty())
+      all.notes.push_back(std::move(why));
   return describe_all(all, nullptr);
 }
 

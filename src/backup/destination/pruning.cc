@@ -150,7 +150,10 @@ Result<std::vector<Listed>> give_up_backups(Ledger& ledger, const Pruning& pruni
   DestinationRecord& record = ledger.record;
   Listing& listing = ledger.listing;
   std::vector<Listed> out;
+  ledger.take_foreign(pruning.number);
   std::vector<std::size_t> deleted = backups_to_delete(ledger.manifests, retention, pruning);
+  const auto shared = pruning.number == 0 ? ledger.shared_backups() : std::set<std::string>();
+  std::erase_if(deleted, [&](std::size_t i) { return shared.contains(listing.backups[i].snapshot); });
   std::ranges::reverse(deleted);
   for (const std::size_t i : deleted) {
     for (const Entry* entry : ledger.manifests[i].copies())

@@ -16,6 +16,7 @@ constexpr std::size_t kKnownBackupsMax = 5000, kCauseMax = 300, kNamedBackupsMax
 
 bool is_listed(const KnownBackup& backup, const Listing& listing) {
   return std::ranges::count(listing.backups, backup.snapshot, &Listed::snapshot) > 0 ||
+         std::ranges::count(listing.foreign, backup.snapshot, &Listed::snapshot) > 0 ||
          std::ranges::count(listing.unreadable, backup.snapshot, &Listed::snapshot) > 0;
 }
 
@@ -57,9 +58,11 @@ bool DestinationRecord::has_new_damage() const {
 void DestinationRecord::compare(const Listing& listing) {
   std::map<std::string, KnownBackup> all;
   for (const KnownBackup& each : backups)
-    if (each.presence != Presence::kAccepted)
+    if (each.presence != Presence::kAccepted && !each.is_foreign)
       all[each.snapshot] = {each.snapshot, each.number, Presence::kMissing};
   for (const Listed& each : listing.backups) all[each.snapshot] = {each.snapshot, each.number};
+  for (const Listed& each : listing.foreign)
+    all[each.snapshot] = {each.snapshot, each.number, Presence::kPresent, true, each.server};
   for (const Listed& each : listing.unreadable) {
     const auto known = std::ranges::find(backups, each.snapshot, &KnownBackup::snapshot);
     const KnownBackup before = known == backups.end() ? KnownBackup{each.snapshot, each.number} : *known;
@@ -162,6 +165,17 @@ std::string describe_lost(const DestinationRecord& record) {
   }
   return fmt::format("{} {} in {} {} missing or unreadable", count == 1 ? "backup" : "backups",
                      join(names, ", "), record.address, count == 1 ? "is" : "are");
+}
+
+std::string describe_foreign(const DestinationRecord& record) {
+  const auto newest = std::find_if(record.backups.rbegin(), record.backups.rend(),
+                                   [](const KnownBackup& each) { return each.is_foreign; });
+  if (newest == record.backups.rend()) return "";
+  return fmt::format(
+      "{} also has the backups of a former server or a restored copy of this site, up to backup {}, made on "
+      "{}. "
+      "A restore takes them only with --number, and that of the whole site needs a --number",
+      record.address, newest->number, newest->foreign_server);
 }
 
 std::string describe_damage(const Damage& damage) {

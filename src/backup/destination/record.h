@@ -24,6 +24,8 @@ struct KnownBackup {
   std::string snapshot = {};
   std::int64_t number = 0;  // 0: It was never read.
   Presence presence = Presence::kPresent;
+  bool is_foreign = false;  // Another line of the site has made it, on this server.
+  std::string foreign_server = {};
 
   bool is_lost() const { return presence == Presence::kMissing || presence == Presence::kUnreadable; }
 
@@ -31,6 +33,8 @@ struct KnownBackup {
     field("snapshot", &KnownBackup::snapshot);
     field("number", &KnownBackup::number);
     field("presence", &KnownBackup::presence, api::record::Form::kOptional);
+    field("foreign", &KnownBackup::is_foreign);
+    field("foreignServer", &KnownBackup::foreign_server);
   }
 };
 
@@ -75,7 +79,7 @@ struct DestinationRecord {
 
   // No repair has been tried, so a backup is due at once.
   bool has_new_damage() const;
-  // Notes what is there now. A backup that has gone stays in the record as missing.
+  // Notes what is there now. A backup that has gone stays in the record as missing, unless it is foreign.
   void compare(const Listing& listing);
   void accept_loss();
 
@@ -103,6 +107,8 @@ Result<DestinationRecord> identify(const std::vector<DestinationRecord>& known, 
 
 // "backups 3, 4 and 7 are missing or unreadable"; "" if none is.
 std::string describe_lost(const DestinationRecord& record);
+// Names the newest foreign backup; "" if there is none.
+std::string describe_foreign(const DestinationRecord& record);
 std::string describe_damage(const Damage& damage);
 // Both in one sentence, without what was accepted; "" if there is nothing.
 std::string describe_problems(const DestinationRecord& record);

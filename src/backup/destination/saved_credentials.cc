@@ -24,8 +24,10 @@ namespace {
 // A server's keys follow their Secret within this time.
 constexpr rt::Duration kSettling = std::chrono::seconds(1);
 
-std::string credentials_path(std::size_t epoch) {
-  return in_epoch(kSiteRepository, epoch) + "/credentials";
+// While a destination has several lines, each cluster has a file of its own.
+std::string credentials_path(std::size_t epoch, const std::string& cluster) {
+  const std::string own = cluster.empty() ? "" : "-" + pki::sha256_hex(cluster).substr(0, 16);
+  return in_epoch(kSiteRepository, epoch) + "/credentials" + own;
 }
 
 struct CredentialsFile {
@@ -84,28 +86,36 @@ Result<PresentCredentials> present_credentials(const Server& server) {
                             pki::sha256_hex(api::to_json(revocable))};
 }
 
-Result<CredentialsFile> read_credentials_file(const Catalog& catalog) {
-  MK_ASSIGN(const std::string text, catalog.store().read(credentials_path(catalog.destination().epoch())));
+Result<CredentialsFile> read_credentials_file(const Catalog& catalog, const std::string& cluster) {
+  MK_ASSIGN(const std::string text,
+            catalog.store().read(credentials_path(catalog.destination().epoch(), cluster)));
   return api::record::parse<CredentialsFile>(text, {limits::kDestinationResponse, "backups"});
 }
 
 Result<void> write_credentials_file(const Catalog& catalog, const PresentCredentials& present,
-                                    const std::string& site) {
+                                    const std::string& site, const Ledger& ledger) {
   const Destination& destination = catalog.destination();
-  const auto stored = read_credentials_file(catalog);
+  const std::string& cluster = ledger.record.cluster;
+  const std::string owner = ledger.listing.foreign.empty() ? "" : cluster;
+  const auto stored = read_credentials_file(catalog, owner);
   if (stored.ok() && stored->digest == present.digest) return ok();
   // The holder of a retired password must not find a token that was rotated just before it.
-  if (destination.epoch() > 0) MK_TRY(catalog.store().remove(credentials_path(destination.epoch() - 1)));
+  for (const std::string& each : {std::string(), cluster})
+    if (destination.epoch() > 0)
+      MK_TRY(catalog.store().remove(credentials_path(destination.epoch() - 1, each)));
   const SealedCredentials content{site, present.secrets, instance::to_json(present.revocations)};
   const CredentialsFile file{
       present.digest,
       instance::seal_secrets(api::to_json(api::record::encode(content)), destination.passwords().back())};
-  return catalog.store().write(credentials_path(destination.epoch()),
-                               api::to_json(api::record::encode(file)));
+  MK_TRY(catalog.store().write(credentials_path(destination.epoch(), owner),
+                               api::to_json(api::record::encode(file))));
+  return owner.empty() ? catalog.store().remove(credentials_path(destination.epoch(), cluster)) : ok();
 }
 
-Result<SealedCredentials> open_credentials_file(const Catalog& catalog) {
-  MK_ASSIGN(const CredentialsFile file, read_credentials_file(catalog));
+Result<SealedCredentials> open_credentials_file(const Catalog& catalog, const std::string& cluster) {
+  auto read = read_credentials_file(catalog, cluster);
+  if (!read.ok() && read.error().is(Reason::kNotFound)) read = read_credentials_file(catalog, "");
+  MK_ASSIGN(const CredentialsFile file, std::move(read));
   const auto text = instance::unseal_secrets(file.sealed, catalog.destination().passwords().back());
   if (!text.ok()) return Error(Reason::kInvalid, "the password does not open it");
   return api::record::parse<SealedCredentials>(*text, own_data(8));
@@ -166,7 +176,7 @@ rt::Task<Result<void>> save_credentials(const Run& run, Ledger& ledger) {
     const std::scoped_lock lock(one_writer);
     MK_TRY(ledger.check_still_there());
     MK_ASSIGN(const Catalog catalog, leave_retired_password(options, ledger.catalog));
-    MK_TRY(write_credentials_file(catalog, present, site));
+    MK_TRY(write_credentials_file(catalog, present, site, ledger));
     return catalog;
   };
   MK_CO_ASSIGN(ledger.catalog, co_await run.blocking(save));
@@ -222,7 +232,7 @@ std::vector<snapshots::LaterCredentials> read_saved_credentials(const AllBackups
   for (const auto& [catalog, backup] : all.backups) {
     const std::string& address = catalog.destination().text();
     if (backup.site != manifest.site || !seen.insert(address).second) continue;
-    const auto content = open_credentials_file(catalog);
+    const auto content = open_credentials_file(catalog, backup.cluster);
     if (!content.ok() && !content.error().is(Reason::kNotFound))
       fmt::print("warning: the record of revoked credentials in {} cannot be read: {}\n", address,
                  content.error().message());

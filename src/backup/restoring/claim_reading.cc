@@ -130,7 +130,7 @@ rt::Task<Result<void>> read_claim(const Run& run, ReadRequest request, ByteSink 
   if (request.ns.empty() || request.claim.empty())
     co_return Error(Reason::kInvalid, "name a claim as NAMESPACE/NAME");
   if (request.verb == "history") {
-    MK_CO_ASSIGN(const AllBackups all, co_await find_backups(run));
+    MK_CO_ASSIGN(const AllBackups all, co_await find_backups(run, request.number));
     co_return co_await run.blocking([all, request, write] { return write_history(all, request, write); });
   }
   const bool lists = request.verb == "ls";

@@ -331,7 +331,7 @@ ChosenBackup requested_part(Manifest manifest, const volumes::OperationSpec& req
 }
 
 rt::Task<Result<ChosenBackup>> choose_saved(const Run& run, volumes::OperationSpec spec) {
-  MK_CO_ASSIGN(const AllBackups all, co_await find_backups(run));
+  MK_CO_ASSIGN(const AllBackups all, co_await find_backups(run, spec.number));
   MK_CO_ASSIGN(const auto records, co_await read_records(run, true));
   std::set<std::string> held, intact;
   if (!spec.node.empty()) {

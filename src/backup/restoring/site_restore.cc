@@ -6,21 +6,25 @@
 #include <boost/json/object.hpp>
 
 #include "destination/ledger.h"
+#include "destination/own_line.h"
 #include "destination/password.h"
 #include "destination/saved_credentials.h"
 #include "mk/api/editors/corev1.h"
 #include "mk/api/host_path_marks.h"
+#include "mk/api/record.h"
 #include "mk/api/resource.h"
 #include "mk/api/volume_hold.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
 #include "mk/instance/health_notes.h"
+#include "mk/rt/clock.h"
 #include "mk/snapshots/snapshots.h"
 #include "operations/trash_search.h"
 #include "restoring/restore.h"
 #include "restoring/succession.h"
 #include "saving/selection.h"
 #include "saving/site_files.h"
+#include "status.h"
 #include "turn.h"
 
 namespace mk::backup {
@@ -84,16 +88,57 @@ Result<void> check_knows_rotation(const instance::Options& options, const AllBac
   return ok();
 }
 
+// The newest backup that fits, unless those that fit are of lines that have diverged.
+Result<Located> choose_site_backup(const AllBackups& all, const Choice& choice) {
+  const auto found =
+      std::ranges::find_if(all.backups, [&choice](const Located& each) { return each.backup.fits(choice); });
+  if (found == all.backups.end())
+    return Error(Reason::kNotFound, "there is no such backup; `mk backup list` shows them");
+  std::vector<Listed> fitting = all.of_site(found->backup.site);
+  std::erase_if(fitting, [&choice](const Listed& each) { return !each.fits(choice); });
+  const std::string why = describe_divergence(fitting);
+  if (why.empty()) return *found;
+  return Error(Reason::kConflict,
+               fmt::format("{}. Nothing was changed. {}", why,
+                           choice.number == 0 ? "Choose one with --number"
+                                              : "Give only the destination of the one that you mean"));
+}
+
+// A destination with a later password has backups that could not be listed.
+Line line_of_restore(const AllBackups& all, const Listed& chosen) {
+  std::set<std::string> read;
+  for (const Located& each : all.backups)
+    if (!all.has_later_password) read.insert(each.catalog.destination().text());
+  return line_from(chosen, all.of_site(chosen.site), {read.begin(), read.end()},
+                   rt::format_time(std::chrono::system_clock::now()));
+}
+
+// The restored store is older than its own backup, and this machine may have made backups of another line.
+void note_newest_backups(const instance::Options& options, const AllBackups& all) {
+  Status status(options);
+  for (DestinationStatus& each : status.destinations) {
+    const auto newest = std::ranges::find(
+        all.backups, each.address, [](const Located& one) { return one.catalog.destination().text(); });
+    each.newest.reset();
+    if (newest == all.backups.end()) continue;
+    if (const auto manifest = newest->catalog.load(newest->backup); manifest.ok())
+      each.newest = manifest->summary();
+  }
+  status.save();
+}
+
 struct DownloadedSite {
   Manifest manifest;
-  Destination destination;
+  Located source;
   std::vector<snapshots::LaterCredentials> credentials;
+  Line line;
+  AllBackups all;
 };
 
 Result<DownloadedSite> download_site(const instance::Options& options, const Choice& choice,
                                      const std::string& directory) {
   MK_TRY(check_settings(options));
-  MK_ASSIGN(const AllBackups all,
+  MK_ASSIGN(AllBackups all,
             find_backups(options, directory + "/transit", "", std::make_shared<restic::Control>()));
   for (const std::string& note : all.notes) fmt::print("warning: {}\n", note);
   if (all.has_later_password && choice.number == 0)
@@ -105,17 +150,16 @@ Result<DownloadedSite> download_site(const instance::Options& options, const Cho
     return Error(Reason::kNotFound, join(options.backup_destinations, " and ") +
                                         " holds no backup; check the path, and that its disk is mounted");
   MK_TRY(check_knows_rotation(options, all, choice));
-  const auto found =
-      std::ranges::find_if(all.backups, [&choice](const Located& each) { return each.backup.fits(choice); });
-  if (found == all.backups.end())
-    return Error(Reason::kNotFound, "there is no such backup; `mk backup list` shows them");
-  const auto& [catalog, backup] = *found;
+  MK_ASSIGN(const Located found, choose_site_backup(all, choice));
+  const auto& [catalog, backup] = found;
+  const Line line = line_of_restore(all, backup);
+  all.keep_line(backup.site, line);
   fmt::print("restoring backup {}, made {} on {}\n", backup.number, backup.time, backup.server);
   if (auto restored = catalog.program(backup.repository).restore(backup.snapshot, directory); !restored.ok())
     return std::move(restored).error().wrap(
         fmt::format("backup {} could not be read; --number chooses another", backup.number));
   ChosenBackup chosen;
-  MK_ASSIGN(chosen.manifest, choice.number == 0 ? load_freshest(all, *found) : catalog.load(backup));
+  MK_ASSIGN(chosen.manifest, choice.number == 0 ? load_freshest(all, found) : catalog.load(backup));
   const auto records = marked_records(all);
   note_damage(chosen, records);
   if (choice.number == 0) prefer_sound(chosen, backups_before(all, chosen.manifest), records);
@@ -129,12 +173,12 @@ Result<DownloadedSite> download_site(const instance::Options& options, const Cho
                                                 join(lost, ", "), backup.number));
   for (const std::string& subject : lost)
     fmt::print("warning: {}: the destination has lost its data, so its restore waits\n", subject);
-  return DownloadedSite{chosen.manifest, catalog.destination(), read_saved_credentials(all, chosen.manifest)};
+  return DownloadedSite{chosen.manifest, found, read_saved_credentials(all, chosen.manifest), line, all};
 }
 
 // The plan is written first, so that no start follows the reset without it. It counts once the cluster's id
 // has changed.
-Result<void> write_site_plan(const instance::Options& options, const Manifest& manifest) {
+Result<void> write_site_plan(const instance::Options& options, const Manifest& manifest, const Line& line) {
   // A repeated command finds the id that its interrupted run has written.
   const auto earlier = api::parse_json(read_file(site_plan_path(options)).value_or(""), own_data());
   const bool is_new =
@@ -144,6 +188,7 @@ Result<void> write_site_plan(const instance::Options& options, const Manifest& m
       site_plan_path(options),
       api::to_json(api::JsonObject{
           {"manifest", manifest.summary().to_json()},
+          {"line", api::record::encode(line)},
           {"formerCluster", present_cluster_id(options)},
           {"foreignFiles", api::texts(show_found_files(manifest, snapshots::node_name_of(options),
                                                        present_cluster_id(options)))},
@@ -161,7 +206,7 @@ Result<void> restore_site_from(instance::Options& options, const Choice& choice,
   if (snapshot == snapshots.end())
     return Error(Reason::kInvalid, "the backup holds no snapshot of the cluster");
   MK_ASSIGN(const std::string token, read_file(directory + "/" + kTokenFile));
-  MK_TRY(write_site_plan(options, manifest));
+  MK_TRY(write_site_plan(options, manifest, site.line));
   MK_TRY(note_trial(options));
   instance::Options reset = options;
   reset.token = trim(token);
@@ -169,7 +214,8 @@ Result<void> restore_site_from(instance::Options& options, const Choice& choice,
   reset.cluster_reset_restore_path = fmt::format("{}/{}/{}", directory, kSnapshotDirectory, *snapshot);
   if (snapshots::reset_cluster(std::move(reset), site.credentials) != 0)
     return Error(Reason::kInternalError, "the site was not restored");
-  MK_TRY(adopt_passwords(options, site.destination));
+  MK_TRY(adopt_passwords(options, site.source.catalog.destination()));
+  note_newest_backups(options, site.all);
   MK_ASSIGN(const std::string settings, install_site_files(options, directory));
   if (!settings.empty())
     fmt::print("The old server's settings are in {}, without its name and addresses.\n", settings);
@@ -295,12 +341,20 @@ int restore_site(instance::Options options, const Choice& choice) {
 
 rt::Task<Result<void>> continue_site_restore(const Run& run, std::string& replaced_node) {
   const instance::Options& options = run.server.options;
-  if (!file_exists(site_plan_path(options))) co_return co_await finish_succession(run);
+  if (!file_exists(site_plan_path(options))) {
+    // After a reset, the line must begin now. The first job repeats a failure.
+    if (!options.backup_destinations.empty()) (void)co_await own_line(run);
+    co_return co_await finish_succession(run);
+  }
   MK_CO_ASSIGN(const std::string text, read_file(site_plan_path(options)));
   MK_CO_ASSIGN(const api::Json plan, api::parse_json(text, own_data()));
   MK_CO_ASSIGN(const Manifest manifest, Manifest::from_json(api::Json(api::object(plan, "manifest"))));
   MK_CO_ASSIGN(const std::string site, co_await site_id(run));
   if (site == manifest.site && api::str(plan, "formerCluster") != run.server.files.cluster_id) {
+    // A failure must not delay the holds, without which pods would start. An earlier release has planned no
+    // line.
+    const auto line = api::record::decode<Line>(api::Json(api::object(plan, "line")));
+    const auto recorded = line.ok() && !line->began.empty() ? co_await record_line(run, *line) : ok();
     // A machine with the name of a node is that node's successor, and no other's. A repeated attempt may find
     // the Node that it has registered itself.
     MK_CO_ASSIGN(const api::Object own, co_await run.find_node(snapshots::node_name_of(options)));
@@ -318,6 +372,7 @@ rt::Task<Result<void>> continue_site_restore(const Run& run, std::string& replac
       MK_CO_TRY(co_await begin_succession(run, manifest.server));
       MK_CO_TRY(co_await remove_node(run, manifest.server));
     }
+    MK_CO_TRY(recorded);
   }
   MK_CO_TRY(remove_tree(site_plan_path(options)));
   co_return co_await finish_succession(run);

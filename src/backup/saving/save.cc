@@ -245,8 +245,9 @@ class Saving {
     const AllBackups all = (co_await find_backups(run_)).value_or(AllBackups());
     // One that cannot be read has probably got a backup in the same round as this one.
     std::int64_t out = ledger_.last_number + (all.notes.empty() || previous_.number == 0 ? 0 : others);
-    for (const Located& each : all.backups)
-      if (each.backup.site == manifest_.site) out = std::max(out, each.backup.number);
+    for (const auto* list : {&all.backups, &all.foreign})
+      for (const Located& each : *list)
+        if (each.backup.site == manifest_.site) out = std::max(out, each.backup.number);
     co_return out;
   }
 
@@ -356,7 +357,9 @@ class Saving {
     const auto save = [ledger = ledger_, manifest = manifest_, directory = directory_,
                        site = site_]() -> Result<Listed> {
       MK_TRY(ledger.check_still_there());
-      MK_ASSIGN(Listed saved, ledger.catalog.save(manifest, directory, site));
+      Ancestry line = ledger.ancestry;
+      line[manifest.cluster] = manifest.number;
+      MK_ASSIGN(Listed saved, ledger.catalog.save(manifest, directory, site, ancestry_text(line)));
       (void)keep_spare_files(ledger.catalog.store(), site);  // The next backup repeats it.
       return saved;
     };
