@@ -35,7 +35,7 @@ struct RestoreFlags {
   bool site = false, start = false, in_place = false, is_dry_run = false, skips_checks = false;
   std::string node, claim, ns, as, to_ns, at;
   int number = 0;
-  bool with_objects = false, is_partial = false;
+  bool with_objects = false, is_partial = false, is_trial = false;
   std::vector<std::string> objects;
   std::string plan;
   bool activates = false;
@@ -43,6 +43,7 @@ struct RestoreFlags {
   void declare(FlagSet& flags) {
     flags.boolean("site", site, "restore the whole site");
     flags.boolean("start", start, "enable and start mk's service after the site's restore");
+    flags.boolean("trial", is_trial, "restore the site as a copy that cannot act on the outside");
     flags.text("node", node, "restore what this node has lost");
     flags.text("claim", claim, "restore this claim");
     flags.text("namespace", ns, "restore the claims of this namespace");
@@ -65,8 +66,8 @@ struct RestoreFlags {
   }
 
   bool is_empty() const {
-    return !site && !start && !in_place && !is_dry_run && !skips_checks && !with_objects && !is_partial &&
-           number == 0 && (node + claim + ns + as + to_ns + at).empty() && !chooses_objects();
+    return !site && !start && !is_trial && !in_place && !is_dry_run && !skips_checks && !with_objects &&
+           !is_partial && number == 0 && (node + claim + ns + as + to_ns + at).empty() && !chooses_objects();
   }
 
   bool chooses_objects() const { return !objects.empty() || !plan.empty() || activates; }
@@ -80,6 +81,7 @@ struct RestoreFlags {
     if (chooses_objects() && !with_objects)
       return Error(Reason::kInvalid, "--object, --plan and --activate need --with-objects");
     if (start && !site) return Error(Reason::kInvalid, "--start needs --site");
+    if (is_trial && !site) return Error(Reason::kInvalid, "--trial needs --site");
     if (site && (is_dry_run || skips_checks))
       return Error(Reason::kInvalid, "--site has no --dry-run and no --skip-checks");
     if (is_partial && with_objects)
@@ -238,16 +240,18 @@ Result<void> check_startable(const std::vector<std::string>& own_arguments) {
   return ok();
 }
 
-int restore_site_here(const instance::Options& options, const backup::Choice& choice) {
-  return with_progress("restoring", [&] { return backup::restore_site(options, choice); });
+int restore_site_here(const instance::Options& options, const backup::Choice& choice,
+                      backup::SitePurpose purpose) {
+  return with_progress("restoring", [&] { return backup::restore_site(options, choice, purpose); });
 }
 
 // The restore holds its locks until its process ends, and the service needs them. No thread runs yet.
-int restore_site_and_start(const instance::Options& options, const backup::Choice& choice) {
+int restore_site_and_start(const instance::Options& options, const backup::Choice& choice,
+                           backup::SitePurpose purpose) {
   const pid_t child = ::fork();
   if (child == 0) {
     ::prctl(PR_SET_PDEATHSIG, SIGKILL);
-    std::exit(restore_site_here(options, choice));
+    std::exit(restore_site_here(options, choice, purpose));
   }
   int status = 0;
   if (child < 0 || ::waitpid(child, &status, 0) < 0)
@@ -268,8 +272,9 @@ int restore_site_and_start(const instance::Options& options, const backup::Choic
 
 int restore_backup(const AdminFlags& flags, const RestoreFlags& what, const std::string& until,
                    bool is_json) {
-  if (what.start) return restore_site_and_start(flags.options(), {what.number, until});
-  if (what.site) return restore_site_here(flags.options(), {what.number, until});
+  const auto purpose = what.is_trial ? backup::SitePurpose::kTrial : backup::SitePurpose::kReplacement;
+  if (what.start) return restore_site_and_start(flags.options(), {what.number, until}, purpose);
+  if (what.site) return restore_site_here(flags.options(), {what.number, until}, purpose);
   if (what.with_objects)
     return restore_with_objects(
         flags.kubeconfig(),

@@ -50,9 +50,8 @@ const std::vector<HelpTopic>& help_topics() {
       {"backup restore",
        {"--claim shop/db --in-place --at 2027-03-01", "--namespace shop --to-namespace shop-copy --dry-run",
         "--site --start --backup-destination /mnt/usb --backup-password-file password"},
-       "at number start in-place partial as to-namespace with-objects object plan activate dry-run "
-       "skip-checks backup-destination "
-       "backup-password-file"},
+       "at number start trial in-place partial as to-namespace with-objects object plan activate dry-run "
+       "skip-checks backup-destination backup-password-file"},
       {"backup history", {"shop/db"}},
       {"backup ls", {"shop/db /uploads --number 12"}, "at number"},
       {"backup get", {"shop/db /uploads/logo.png logo.png"}, "at number"},

@@ -69,7 +69,7 @@ class ManagerImpl : public Manager {
     add<StatefulSetController>();
     add<DaemonSetController>();
     add<JobController>();
-    add<CronJobController>();
+    if (context_.options.cron_jobs) add<CronJobController>();
     add<TtlAfterFinishedController>();
     add<EndpointSliceController>();
     add<EndpointsController>();

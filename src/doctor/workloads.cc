@@ -2,6 +2,7 @@
 
 #include "mk/api/any_object.h"
 #include "mk/api/selector.h"
+#include "mk/api/suspended_work.h"
 #include "mk/api/views/appsv1.h"
 #include "mk/api/views/autoscalingv2.h"
 #include "mk/api/views/batchv1.h"
@@ -147,7 +148,8 @@ void examine_blocking_jobs(const Cluster& cluster, Report& report) {
     if (owner.kind() != "CronJob" || has_finished(job) || age_of(cluster, job) <= kLongRun) continue;
     const auto spec = api::batchv1::CronJob(owner).spec();
     if (spec.concurrency_policy() != api::batchv1::ConcurrencyPolicy::kForbid || spec.suspend().is_true() ||
-        Job(job).spec().active_deadline_seconds() || report.mentions(cluster.subject_of(owner)))
+        Job(job).spec().active_deadline_seconds() || api::is_suspended_by_restore(job) ||
+        report.mentions(cluster.subject_of(owner)))
       continue;
     report.add(
         finding_about(cluster, owner, "CronJobBlocked",
@@ -157,6 +159,18 @@ void examine_blocking_jobs(const Cluster& cluster, Report& report) {
                                    job.name()),
                        describe(job)}));
   }
+}
+
+void examine_suspended_work(const Cluster& cluster, Report& report) {
+  for (const char* collection : {"jobs", "pods"})
+    for (const Object& work : cluster.all(collection))
+      if (!work.deleting() && api::is_suspended_by_restore(work))
+        report.add(finding_about(
+            cluster, work, "SuspendedByRestore",
+            {"it had not ended in the backup, and may have done its work since, so the restore has suspended "
+             "it. "
+             "Delete it if that work is done",
+             decide(api::resume_step(work), "if its work is not done, or may be repeated: runs it")}));
 }
 
 void examine_autoscaler(const Cluster& cluster, const Object& object, Report& report) {
@@ -240,6 +254,7 @@ void examine_workloads(const Cluster& cluster, const Events& warnings, Report& r
   for (const char* collection : kWorkloadCollections)
     for (const Object& each : cluster.all(collection)) examine_refusal(cluster, warnings, each, report);
   for (const Object& each : cluster.all("deployments")) examine_progress(cluster, each, report);
+  examine_suspended_work(cluster, report);
   examine_failed_jobs(cluster, warnings, report);
   examine_cleaned_jobs(cluster, report);
   examine_blocking_jobs(cluster, report);

@@ -35,6 +35,16 @@ Result<void> record_original_servers(const Options& options, std::vector<std::st
   return write_file(options.paths().original_servers(), join(former, ",") + "\n", 0600);
 }
 
+Result<void> mark_as_trial(const DataDirectory& paths) {
+  if (file_exists(paths.copy_mark())) return ok();
+  if (file_exists(paths.cluster_id()))
+    return Error(
+        Reason::kConflict,
+        "a trial needs a spare machine, and this one has a cluster. If you do not need that, run `mk leave`");
+  MK_TRY(make_dirs(paths.server(), 0700));
+  return write_file(paths.copy_mark(), "", 0600);
+}
+
 rt::Task<Result<bool>> detect_copy(Process& process, const Options& options, const ServerFiles& files) {
   const DataDirectory paths = options.paths();
   if (file_exists(paths.copy_mark())) co_return true;
@@ -62,12 +72,13 @@ Result<void> forget_original_servers(const DataDirectory& paths) {
 CopyNotice describe_copy(const DataDirectory& paths) {
   const auto original = read_file(paths.copy_mark());
   if (!original.ok()) return {};
-  return {
-      "this is a trial cluster of the one that was running at " + std::string(trim(*original)) +
-          ", so it holds no virtual IP or pool address, uploads no snapshot, orders no ACME certificate and "
-          "accepts no other server",
-      Advice::decision({AdviceStep::on_machine("rm {}", {paths.copy_mark()}), AdviceStep::restart_mk()},
-                       "only after the original is off for good")};
+  const std::string address(trim(*original));
+  return {"this is a trial cluster" + (address.empty() ? "" : " of the one that was running at " + address) +
+              ", so its pods cannot connect to the outside, and it runs no CronJob, holds no virtual IP or "
+              "pool address, "
+              "makes no backup, uploads no snapshot, orders no ACME certificate and accepts no other server",
+          Advice::decision({AdviceStep::on_machine("rm {}", {paths.copy_mark()}), AdviceStep::restart_mk()},
+                           "only after the original is off for good")};
 }
 
 }  // namespace mk::instance

@@ -135,6 +135,12 @@ FilterRule& FilterRule::of_ordinary_user() {
   return compare(NFT_CMP_NEQ, host_bytes(0));
 }
 
+FilterRule& FilterRule::leaves_by(std::string_view device) {
+  add("meta", Attributes().number(NFTA_META_DREG, kFirstSlot).number(NFTA_META_KEY, NFT_META_OIFNAME).data());
+  if (device.ends_with('*')) return compare(NFT_CMP_EQ, device.substr(0, device.size() - 1));
+  return compare(NFT_CMP_EQ, std::string(device) + '\0');
+}
+
 FilterRule& FilterRule::of_group(std::uint32_t group) {
   add("meta", Attributes().number(NFTA_META_DREG, kFirstSlot).number(NFTA_META_KEY, NFT_META_SKGID).data());
   return compare(NFT_CMP_EQ, host_bytes(group));

@@ -1,3 +1,4 @@
+#include "copy_confinement.h"
 #include "kernel_settings.h"
 #include "mk/client/https_client.h"
 #include "mk/firewall/backends.h"
@@ -81,6 +82,8 @@ class CleanUp : public instance::OneOff {
     if (auto done = co_await proxy->tear_down(); !done.ok()) note("service rules", done.error());
     if (auto done = co_await networkpolicy::remove_rules(process_.pool); !done.ok())
       note("rules of NetworkPolicies", done.error());
+    if (auto done = co_await process_.pool.run(remove_copy_confinement); !done.ok())
+      note("rules of a trial cluster", done.error());
     if (auto done = co_await process_.pool.run(firewall::remove_rules_of_all_backends); !done.ok())
       note("remaining rules of iptables", done.error());
   }

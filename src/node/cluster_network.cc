@@ -12,6 +12,7 @@ constexpr const char* kForeignProxyLabel = "mk.io/disable-kube-proxy";
 constexpr const char* kExternalIpLabel = "mk.io/flannel-external-ip";
 constexpr const char* kSharedImagesLabel = "mk.io/embedded-registry";
 constexpr const char* kAlwaysPullLabel = "mk.io/always-pull-images";
+constexpr const char* kCopyLabel = "mk.io/runs-as-copy";
 
 std::string saved_network_path(const instance::Options& options) {
   return options.paths().agent() + "/cluster-network";
@@ -26,7 +27,9 @@ ClusterNetwork ClusterNetwork::of(const instance::Options& options) {
           !plugins && options.flannel_external_ip,
           options.flannel_backend == podnetwork::kHostGateway,
           options.flannel_backend == podnetwork::kWireGuard && options.disable_agent,
-          options.embedded_registry};
+          options.embedded_registry,
+          false,
+          options.is_copy};
 }
 
 ClusterNetwork ClusterNetwork::of(const api::Object& api_slice) {
@@ -34,7 +37,7 @@ ClusterNetwork ClusterNetwork::of(const api::Object& api_slice) {
   return {backend == podnetwork::kNetworkPlugins,      api_slice.label(kForeignProxyLabel) == "true",
           api_slice.label(kExternalIpLabel) == "true", backend == podnetwork::kHostGateway,
           backend == podnetwork::kWireGuard,           api_slice.label(kSharedImagesLabel) == "true",
-          api_slice.label(kAlwaysPullLabel) == "true"};
+          api_slice.label(kAlwaysPullLabel) == "true", api_slice.label(kCopyLabel) == "true"};
 }
 
 std::map<std::string, std::string> ClusterNetwork::labels() const {
@@ -46,6 +49,7 @@ std::map<std::string, std::string> ClusterNetwork::labels() const {
   if (uses_external_ips) out.emplace(kExternalIpLabel, "true");
   if (shares_images) out.emplace(kSharedImagesLabel, "true");
   if (always_pulls_images) out.emplace(kAlwaysPullLabel, "true");
+  if (is_copy) out.emplace(kCopyLabel, "true");
   return out;
 }
 
@@ -58,6 +62,7 @@ instance::Options ClusterNetwork::applied_to(instance::Options options) const {
   if (has_plugins) backend = podnetwork::kNetworkPlugins;
   options.disable_kube_proxy = has_foreign_proxy;
   options.flannel_external_ip = uses_external_ips;
+  options.is_copy = is_copy;
   if (!instance::is_given(options, "embedded-registry")) options.embedded_registry |= shares_images;
   return options;
 }
@@ -72,7 +77,8 @@ ClusterNetwork ClusterNetwork::load(const instance::Options& options) {
           has(podnetwork::kHostGateway),
           has(podnetwork::kWireGuard),
           has(kSharedImagesLabel),
-          has(kAlwaysPullLabel)};
+          has(kAlwaysPullLabel),
+          has(kCopyLabel)};
 }
 
 Result<void> ClusterNetwork::save(const instance::Options& options) const {

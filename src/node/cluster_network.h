@@ -20,6 +20,7 @@ struct ClusterNetwork {
   bool encrypts = false;
   bool shares_images = false;        // --embedded-registry
   bool always_pulls_images = false;  // the admission plugin AlwaysPullImages, which of(options) does not see
+  bool is_copy = false;              // so the agent confines its pods
 
   static ClusterNetwork of(const instance::Options& options);
   static ClusterNetwork of(const api::Object& api_slice);

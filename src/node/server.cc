@@ -19,6 +19,7 @@
 #include "mk/apiserver/node_names.h"
 #include "mk/apiserver/server.h"
 #include "mk/backup/backup.h"
+#include "mk/backup/restored_work.h"
 #include "mk/backup/service.h"
 #include "mk/base/files.h"
 #include "mk/base/log.h"
@@ -300,6 +301,7 @@ std::unique_ptr<controller::Manager> ServerRole::make_controllers() {
   controller::ManagerOptions manager = controllers_;
   manager.ca_pem = files_.ca.trusted();
   manager.ca = files_.ca;
+  manager.cron_jobs = !options_.is_copy;
   manager.metrics = &components_.controllers();
   manager.has_other_voters = [this] { return membership_->has_other_voters(); };
   const ControllerAccounts accounts(*api_, process_.loop, controllers_thread_);
@@ -328,6 +330,12 @@ rt::Task<Result<void>> ServerRole::start() {
        [this] { return credentials_->stop_encryption(); }},
       {"mirror records",
        [this] { return snapshots::renew_mirror_records(credentials_->store(), options_.paths()); }, nullptr},
+      {"restored work",
+       [this] {
+         return backup::suspend_restored_work(credentials_->store(), options_, files_.cluster_id,
+                                              rt::format_time(process_.clock->now()));
+       },
+       nullptr},
       {"API server", [this] { return start_api(); }, [this] { return stop_api(); }},
       {"host ports", [this] { return publish_ports(); }, [this] { return stop_if_created(rootless_); }},
       {"snapshots", [this] { return start_snapshots(); }, [this] { return snapshots_->stop(); }},

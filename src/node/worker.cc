@@ -2,6 +2,7 @@
 
 #include "cluster_network.h"
 #include "components.h"
+#include "copy_confinement.h"
 #include "kernel_settings.h"
 #include "mk/api/build_info.h"
 #include "mk/api/load_balancers.h"
@@ -267,6 +268,8 @@ kubelet::KubeletOptions kubelet_options(const WorkerOptions& worker) {
   out.client_certificate = worker.client_certificate;
   out.resolv_conf = resolv_conf(options);
   out.version = kVersion;
+  if (options.is_copy)
+    out.admit_to_copy = std::bind_front(admit_to_copy, worker.cluster.cluster_cidr, !has_bridge(worker));
   if (!worker.alone)
     out.backup_repository = [options](const std::string& destination, const std::string& name) {
       return backup::repository_of(options, destination, name);
@@ -336,6 +339,7 @@ rt::Task<Result<void>> Worker::start() {
   warn_of_settings(options_);
   if (options_.options.gateway == "relay" && !has_bridge(options_))
     report_ignored_setting("--gateway relay has no effect with CNI plugins; use --gateway full");
+  co_await settle_confinement(pool_, options_.options.is_copy, options_.cluster.cluster_cidr);
   // The gateway's first requests would delay the node. Without a server, the node may have to wait instead.
   const bool offline = options_.state->offline();
   if (offline) start_gateway();
@@ -368,6 +372,7 @@ rt::Task<> Worker::look_after() {
   for (;;) {
     if (works_) co_await rt::race(tell_other_addresses(), clock_.sleep_for(kTryAgain));
     co_await clock_.sleep_for(kTryAgain);
+    if (options_.options.is_copy) co_await settle_confinement(pool_, true, options_.cluster.cluster_cidr);
     const HostWatcher::Changes changed = host_.look();
     const bool publishes_elsewhere = ports_.read_addresses();
     if (publishes_elsewhere) gateway_->bind_again();

@@ -32,8 +32,13 @@ struct Choice {
   std::string until;        // RFC 3339 in UTC; "": any time
 };
 
+enum class SitePurpose {
+  kReplacement,
+  kTrial,  // The site becomes a copy (mk/instance/cluster_copy.h).
+};
+
 // Restores the settings and the cluster's state while mk is stopped. The next start restores volumes and
 // images. Prints what it does, and returns the exit code.
-int restore_site(instance::Options options, const Choice& choice);
+int restore_site(instance::Options options, const Choice& choice, SitePurpose purpose);
 
 }  // namespace mk::backup

@@ -99,7 +99,8 @@ inline constexpr FindingReasonRow kFindingReasons[] = {
      "servers from before a reset or a restore run a second cluster. Stop and "
      "[rejoin](recovery.md#rejoining-a-machine) them"},
     {"RunsAsCopy", Severity::kWarning,
-     "this cluster was [restored](../recovery.md) while the original was running"},
+     "this cluster is [a trial](../recovery.md#restoring-for-a-trial), or was restored while the original "
+     "was running"},
     {"OtherCluster", Severity::kCritical, "the server that this machine joins belongs to another cluster"},
     {"VirtualIPLost", Severity::kCritical,
      "another machine answers for the [virtual IP](../servers.md#a-virtual-ip-for-the-api), or no "
@@ -225,6 +226,9 @@ inline constexpr FindingReasonRow kFindingReasons[] = {
     {"DeploymentPaused", Severity::kWarning, "a Deployment is paused, and no pod has its template"},
     {"RolloutStalled", Severity::kWarning, "a Deployment has exceeded its progress deadline"},
     {"JobFailed", Severity::kWarning, "a Job, or the newest Job of a CronJob, has failed"},
+    {"SuspendedByRestore", Severity::kWarning,
+     "a Job or a pod [may have done its work](recovery.md#work-that-may-have-been-done) after the backup, "
+     "and waits for you"},
     {"CronJobBlocked", Severity::kWarning,
      "a Job without a deadline has kept its CronJob from starting another one for 12 hours"},
     {"AutoscalerFailed", Severity::kWarning,

@@ -58,6 +58,7 @@ struct ManagerOptions {
   int node_dns_port = 0;     // where all nodes answer for the Service kube-dns; 0: only to their own pods
   bool cis_profile = false;  // namespaces get the CIS benchmark's defaults
   bool helm_charts = true;   // HelmChart objects are installed, as k3s does it
+  bool cron_jobs = true;     // false: none starts a Job
   std::string helm_job_image, system_default_registry;  // "": the built-in image; docker.io
   std::string api_address = "127.0.0.1";                // at which a server's machine reaches its API
   int api_port = 6443;

@@ -9,14 +9,18 @@
 
 // A cluster that was restored at another address while the original runs is a copy. It has the original's CA,
 // so clients cannot tell the two apart. A copy therefore leaves alone all that they could share: the virtual
-// IP, the pool addresses, the bucket and the ACME account. It stays a copy until the operator deletes its
-// mark.
+// IP, the pool addresses, the bucket and the ACME account. Its pods are confined, and its CronJobs do not
+// run. It stays a copy until the operator deletes its mark.
 namespace mk::instance {
 
 // After a reset or a restore. `former` are the addresses of the servers until now. If `own` is among them,
 // this server takes that one's place and is no copy.
 Result<void> record_original_servers(const Options& options, std::vector<std::string> former,
                                      const std::string& own);
+
+// Makes the cluster that is about to be restored a copy, whether or not the original answers.
+// kConflict: the machine has a cluster that is no copy.
+Result<void> mark_as_trial(const DataDirectory& paths);
 
 // Asks the recorded servers, and marks this cluster as a copy if one of them serves. Returns whether it is
 // one.

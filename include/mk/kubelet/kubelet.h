@@ -72,6 +72,8 @@ struct KubeletOptions {
   // For each new pod that has addresses of its own, before anything runs in it. An error keeps it from
   // starting.
   std::function<rt::Task<Result<void>>(api::Object pod, std::vector<std::string> addresses)> admit_to_network;
+  // Only on a copy of a cluster, for each pod before its volumes. An error keeps it waiting. Blocking.
+  std::function<Result<void>(const api::Object& pod)> admit_to_copy;
   // Runs once the runtime has adopted the sandboxes of an earlier mk, and before any pod starts.
   std::function<rt::Task<>()> after_adoption;
   // True while the list of pods comes from the node's disk and no server has confirmed it.

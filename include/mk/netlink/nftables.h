@@ -20,10 +20,11 @@ class FilterRule {
 
   FilterRule& established();  // of a connection that was let through before, or belonging to one
   FilterRule& new_connection();
-  FilterRule& one_in(std::uint32_t packets);  // at random
-  FilterRule& after_dnat();                   // of a connection whose destination was translated
-  FilterRule& of_ordinary_user();             // from a socket of neither root nor the kernel
-  FilterRule& of_group(std::uint32_t group);  // from a socket that a process of this group has opened
+  FilterRule& one_in(std::uint32_t packets);       // at random
+  FilterRule& after_dnat();                        // of a connection whose destination was translated
+  FilterRule& of_ordinary_user();                  // from a socket of neither root nor the kernel
+  FilterRule& of_group(std::uint32_t group);       // from a socket that a process of this group has opened
+  FilterRule& leaves_by(std::string_view device);  // A final "*" stands for any rest of the name.
   FilterRule& in_set(const std::vector<PacketField>& fields, const std::string& set);
   FilterRule& in_range(PacketField address, const IpRange& range, bool inside = true);
   FilterRule& protocol(int number);

@@ -16,12 +16,14 @@
 #include "mk/api/volume_hold.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/instance/cluster_copy.h"
 #include "mk/instance/health_notes.h"
 #include "mk/rt/clock.h"
 #include "mk/snapshots/snapshots.h"
 #include "operations/trash_search.h"
 #include "restoring/restore.h"
 #include "restoring/succession.h"
+#include "restoring/suspension.h"
 #include "saving/selection.h"
 #include "saving/site_files.h"
 #include "status.h"
@@ -110,7 +112,7 @@ Line line_of_restore(const AllBackups& all, const Listed& chosen) {
   for (const Located& each : all.backups)
     if (!all.has_later_password) read.insert(each.catalog.destination().text());
   return line_from(chosen, all.of_site(chosen.site), {read.begin(), read.end()},
-                   rt::format_time(std::chrono::system_clock::now()));
+                   rt::format_time(rt::make_real_clock()->now()));
 }
 
 // The restored store is older than its own backup, and this machine may have made backups of another line.
@@ -196,7 +198,7 @@ Result<void> write_site_plan(const instance::Options& options, const Manifest& m
       0600);
 }
 
-Result<void> restore_site_from(instance::Options& options, const Choice& choice,
+Result<void> restore_site_from(instance::Options& options, const Choice& choice, SitePurpose purpose,
                                const std::string& directory) {
   MK_ASSIGN(const DownloadedSite site, download_site(options, choice, directory));
   const Manifest& manifest = site.manifest;
@@ -206,6 +208,8 @@ Result<void> restore_site_from(instance::Options& options, const Choice& choice,
   if (snapshot == snapshots.end())
     return Error(Reason::kInvalid, "the backup holds no snapshot of the cluster");
   MK_ASSIGN(const std::string token, read_file(directory + "/" + kTokenFile));
+  if (purpose == SitePurpose::kTrial) MK_TRY(instance::mark_as_trial(options.paths()));
+  MK_TRY(plan_suspension(options, present_cluster_id(options), manifest.server));
   MK_TRY(write_site_plan(options, manifest, site.line));
   MK_TRY(note_trial(options));
   instance::Options reset = options;
@@ -219,7 +223,7 @@ Result<void> restore_site_from(instance::Options& options, const Choice& choice,
   MK_ASSIGN(const std::string settings, install_site_files(options, directory));
   if (!settings.empty())
     fmt::print("The old server's settings are in {}, without its name and addresses.\n", settings);
-  if (options.backup_schedule_cron.empty())
+  if (options.backup_schedule_cron.empty() && purpose != SitePurpose::kTrial)
     fmt::print(
         "warning: backup-schedule-cron is empty, so this server makes no scheduled backups, and tells the "
         "destination of no revocation before its first backup. Unless this is a trial, remove that setting "
@@ -232,6 +236,10 @@ Result<void> restore_site_from(instance::Options& options, const Choice& choice,
       "After its start, mk restores the images and {} volumes. Pods wait for their data, and `mk volume "
       "list` shows the state.\n",
       volumes);
+  std::puts("CronJobs do not catch up on the runs that were due since the backup.");
+  if (const auto shown = show_suspended_work(site.source, directory + "/transit"); !shown.ok())
+    fmt::print("warning: the work that is suspended cannot be listed here, and `mk doctor` names it: {}\n",
+               shown.error().message());
   show_newer_trash(options, manifest);
   for (const Omission& each : manifest.omitted)
     if (each.kind != Omission::Kind::kEmpty)
@@ -321,7 +329,7 @@ rt::Task<Result<void>> doubt_host_paths(const Run& run, Manifest manifest, std::
 
 }  // namespace
 
-int restore_site(instance::Options options, const Choice& choice) {
+int restore_site(instance::Options options, const Choice& choice, SitePurpose purpose) {
   const std::string directory = options.data_dir + "/backup-restore";
   auto done = make_dirs(options.data_dir, 0755);
   instance::open_health_notes(options.data_dir);
@@ -331,7 +339,7 @@ int restore_site(instance::Options options, const Choice& choice) {
   if (done.ok()) {
     done = remove_tree(directory);
     if (done.ok()) done = make_dirs(directory, 0700);
-    if (done.ok()) done = restore_site_from(options, choice, directory);
+    if (done.ok()) done = restore_site_from(options, choice, purpose, directory);
     if (const auto removed = remove_tree(directory); done.ok()) done = removed;
   }
   std::fflush(stdout);

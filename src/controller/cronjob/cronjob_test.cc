@@ -125,6 +125,20 @@ TEST_CASE("which time of a CronJob is due") {
         "invalid timeZone: \"Mars/Base\": unknown time zone Mars/Base");
 }
 
+TEST_CASE("a restored CronJob does not catch up on the runs before the restore") {
+  const auto restored_at = [](const char* when) {
+    const api::Object hourly = cron("{schedule: \"@hourly\"}", "2026-01-01T01:00:00Z");
+    return api::edited(batchv1::CronJob(hourly), [when](auto& draft) {
+      draft.metadata().annotations()["mk.io/skip-runs-until"].set(when);
+    });
+  };
+  CHECK(time(due(restored_at("2026-01-01T05:30:00Z"), "2026-01-01T05:31:00Z").start) == "never");
+  CHECK(time(due(restored_at("2026-01-01T05:30:00Z"), "2026-01-01T06:00:00Z").start) ==
+        "2026-01-01T06:00:00Z");
+  CHECK(time(due(restored_at("2036-01-01T00:00:00Z"), "2026-01-01T06:00:00Z").start) ==
+        "2026-01-01T06:00:00Z");
+}
+
 TEST_CASE("the Job of a scheduled time") {
   const auto object = cron(
       "{schedule: \"@daily\", timeZone: Asia/Kolkata, jobTemplate: {metadata: {labels: {a: b}}, spec: "

@@ -7,6 +7,7 @@
 #include <boost/json/object.hpp>
 
 #include "kit/objects.h"
+#include "mk/api/suspended_work.h"
 #include "mk/base/strings.h"
 
 namespace mk::controller::cronjob {
@@ -65,6 +66,9 @@ std::optional<Refusal> due(const api::Object& cron, Seconds now, Due& out, const
   const api::TimeZone& zone = is_local ? local : out.zone;
   auto since = seconds_in(view.status().last_schedule_time())
                    .value_or(seconds_in(view.metadata().creation_timestamp()).value_or(now));
+  // A time from a clock that was ahead must not stop the schedule.
+  if (const auto skipped = seconds_in(cron.annotation(api::kSkipRunsUntil)); skipped && *skipped <= now)
+    since = std::max(since, *skipped);
   if (const auto deadline = view.spec().starting_deadline_seconds())
     since = std::max(since, now - std::chrono::seconds(*deadline));
 

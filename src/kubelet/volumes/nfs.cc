@@ -5,6 +5,10 @@
 namespace mk::kubelet {
 
 rt::Task<SetUp> sync_nfs(PodSite& site, Volume& volume, VolumeSource source) {
+  // The node makes the connection, so the rules that confine pods do not see it.
+  if (site.context.options.admit_to_copy)
+    co_return Error(Reason::kForbidden,
+                    "a trial cluster mounts no NFS share, because its original may use it");
   const auto spec =
       source.persistent ? corev1::PersistentVolume(source.persistent).spec().nfs() : source.spec.nfs();
   const NfsExport nfs{std::string(spec.server()), std::string(spec.path()),

@@ -56,6 +56,8 @@ PodVolumes::PodVolumes(VolumeContext& context, corev1::Pod pod, std::function<vo
 
 rt::Task<SetUp> PodVolumes::sync(api::Object pod, std::vector<std::string> pod_ips) {
   VolumeContext& context = site_.context;
+  if (context.options.admit_to_copy)
+    MK_CO_TRY(co_await context.pool.run([admit = context.options.admit_to_copy, pod] { return admit(pod); }));
   if (site_.first_user == 0 && !corev1::Pod(pod).spec().host_users().value_or(true)) {
     auto take = [pods = context.options.data_dir + "/pods", uid = paths().uid] {
       return take_user_ids(pods, uid);

@@ -5,8 +5,12 @@ import pathlib
 
 from lab.backups import BackupCase, keep_newest
 from lab.cluster import Cluster
+from lab.fixture import pod
 from lab.manual import shell
 from lab.wait import eventually
+
+BATCH = "/apis/batch/v1/namespaces/default/"
+PODS = "/api/v1/namespaces/default/pods"
 
 
 class RestoredSite(BackupCase):
@@ -46,3 +50,60 @@ class RestoredSite(BackupCase):
         self.assertIn(old.host.name, new.wait_finding("BackupDestinationShared")["what"])
         shell(new, "mk backup delete 3; mk backup check")
         eventually(lambda: "BackupDestinationShared" not in {each["reason"] for each in new.doctor()})
+
+    def test_a_trial_cannot_act_on_the_outside_and_unfinished_work_waits_for_its_owner(self) -> None:
+        destination = self.directory()
+        old = self.site(destination, disable_network_policy=True)
+        self.run_app(old, "shop", command=["httpd", "-f", "-h", "/etc"])
+        shell(old, "kubectl expose deployment shop --port 80; kubectl create ingress shop --rule '/*=shop:80'")
+        template = {"metadata": {"labels": {"app": "pay"}}, "spec": pod("pay", spec={"restartPolicy": "Never"})["spec"]}
+        old.api.create(BATCH + "jobs", {"metadata": {"name": "pay"}, "spec": {"template": template}})
+        old.api.create(PODS, pod("once", spec={"restartPolicy": "Never", "nodeName": old.host.name}))
+        old.api.create(PODS, pod("host", spec={"hostNetwork": True}))
+        for name in ("pay", "once", "host"):
+            self.ready_pod(old, name)
+        # Its only run of this year is due, and it would catch up as soon as it is no longer suspended.
+        old.api.create(BATCH + "cronjobs", {"metadata": {"name": "yearly"}, "spec": {
+            "schedule": "@yearly", "suspend": True, "jobTemplate": {"spec": {"template": {"spec": template["spec"]}}}}})
+        old.mk_kubectl("patch", "cronjob/yearly", "--subresource=status", "--type=merge", "-p",
+                       '{"status": {"lastScheduleTime": "2001-01-01T00:00:00Z"}}')
+        self.back_up(old)
+        old.stop()
+        self.assertIn("needs a spare machine", self.refusal(old, "mk backup restore --site --trial"))
+
+        new = self.spare(old, destination)
+        said = shell(new, "mk backup restore --site --trial --backup-password-file password").stdout
+        shop = self.ready_pod(new.start(), "shop", node=new.host.name)
+        new.mk_kubectl("patch", "cronjob/yearly", "-p", '{"spec": {"suspend": false}}')
+        old.start()
+
+        def connects(cluster: Cluster) -> bool:
+            address, port = cluster.host.at(6443).split(":")
+            return not new.exec("default", shop, "sh", "-c", f"nc -w 3 {address} {port} < /dev/null", check=False).returncode
+
+        def serves(cluster: Cluster, host: str) -> bool:
+            words = ("curl", "-sf", "-m3", "--noproxy", "*", "-H", "Host: " + host, f"http://{cluster.host.at(80)}/hostname")
+            return not cluster.host.run(*words, check=False).returncode
+
+        self.assertEqual((connects(new), connects(old)), (True, False))
+        new.api.create("/api/v1/namespaces/default/services", {"metadata": {"name": "far"}, "spec": {"ports": [{"port": 80}]}})
+        new.api.create("/api/v1/namespaces/default/endpoints", {"metadata": {"name": "far"}, "subsets": [
+            {"addresses": [{"ip": old.host.at(80).split(":")[0]}], "ports": [{"port": 80}]}]})
+        shell(new, "kubectl create ingress far --rule 'far.example/*=far:80'")
+        eventually(lambda: serves(old, "far.example") and serves(new, "shop.example") and not serves(new, "far.example"))
+        eventually(lambda: "starts no pod that uses the host's network" in new.mk_kubectl("get", "events").stdout)
+        self.assertEqual(new.pods("default", "app=pay"), [])
+        self.assertNotIn("nodeName", new.pod("default", "once")["spec"])
+        for name, subject in (("pay", "job default/pay"), ("once", "pod default/once")):
+            self.assertIn(subject, said)
+            shell(new, new.wait_finding("SuspendedByRestore", subject)["cure"])
+            self.ready_pod(new, name, node=new.host.name)
+        self.assertFalse(serves(new, "far.example"))
+
+        shell(new, new.wait_finding("RunsAsCopy")["cure"].split(" && ")[0])
+        new.stop()
+        self.ready_pod(new.start(), "host")
+        self.assertTrue(connects(old))
+        eventually(lambda: serves(new, "far.example"))
+        self.assertIn("mk.io/skip-runs-until", new.api.get(BATCH + "cronjobs/yearly")["metadata"]["annotations"])
+        self.assertEqual([each["metadata"]["name"] for each in new.api.get(BATCH + "jobs")["items"]], ["pay"])

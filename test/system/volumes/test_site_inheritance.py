@@ -43,9 +43,11 @@ class Inheritance(BackupCase):
         tolerant = {"tolerations": [{"key": "till", "operator": "Exists"}]}
         for space, name, spec in (("default", "radio", tolerant | {"nodeSelector": {"zigbee": "yes"}}),
                                   ("default", "pinned", {"nodeName": old.host.name}),
-                                  ("default", "once", tolerant | {"restartPolicy": "Never"}), ("strict", "refused", tolerant)):
+                                  ("strict", "refused", tolerant)):
             eventually(lambda: old.api.create(PODS.format(space), pod(name, spec=spec)))
             self.ready_pod(old, name, space)
+        old.api.create(PODS.format("default"), pod("ended", ["true"], spec=tolerant | {"restartPolicy": "Never"}))
+        eventually(lambda: old.pod("default", "ended")["status"]["phase"] == "Succeeded")
         old.mk_kubectl("label", "namespace", "strict", ENFORCE + "=restricted")
         old.mk_kubectl("cordon", old.host.name)
         self.back_up(old)
@@ -63,7 +65,7 @@ class Inheritance(BackupCase):
         self.assertCountEqual(node["spec"]["taints"], [{"key": "till", "value": "yes", "effect": "NoSchedule"},
                                                        {"key": "spare", "value": "1", "effect": "PreferNoSchedule"}])
         events = new.mk_kubectl("get", "events").stdout
-        self.assertRegex(events, r"NotRestored +pod/once")
+        self.assertRegex(events, r"NotRestored +pod/ended")
         self.assertIn(f"assigned default/radio to {new.host.name}", events)
 
         # A refused pod outlasts a crash, and a pod that was created again and then deleted does not return.
