@@ -55,6 +55,8 @@ MANAGED_KEYS = {
     "mk.io/ephemeral": ("PersistentVolume annotation", "the uid of its ephemeral claim, whose data the trash does not keep"),
     "mk.io/holds-server-files": ("PersistentVolume annotation", "a directory of its node's server that lies in the volume"),
     "mk.io/last-backup": ("PersistentVolume annotation", "the time of its newest backup"),
+    "mk.io/offered-backup": ("PersistentVolume annotation",
+                             "the time of a backup that the restore of its node or site has not put in its place"),
     "mk.io/not-saved": ("PersistentVolume annotation", "why the newest backup has not saved it"),
     "mk.io/former-node": ("PersistentVolume annotation", "the source of its last move, which may read it"),
     "mk.io/move-from": ("PersistentVolume annotation",

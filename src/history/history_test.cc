@@ -89,7 +89,7 @@ TEST_CASE("A namespace that was created again shows only its own part of a crash
 TEST_CASE("A warning finds its application without any object, and a rollback has its own time") {
   Sources sources;
   for (const std::string about : {"Pod, name: shop-7f948b8856-x2x9z", "Pod, name: shop-bcdf2",
-                                  "Pod, name: shop-admin", "Node, name: van"})
+                                  "Pod, name: shop-old-admin", "Node, name: van"})
     sources.warnings.push_back(object_of("{metadata: {namespace: default}, involvedObject: {kind: " + about +
                                          "}, message: '" + about + "', firstTimestamp: '" + after(0s) +
                                          "'}"));

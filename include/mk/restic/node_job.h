@@ -32,6 +32,8 @@ struct JobItem {
   std::string directory = {};  // where `bytes` must fit; without it, the node measures the volume
   std::vector<std::string> images = {};
   std::string path = {};  // a path on the node to describe
+  bool finds_files = false,
+       dates_files = false;  // They ask only for the volume's `has_files`, and its `changed`.
   // Only for kSave: how much of the volume the destination has already.
   std::int64_t saved_bytes = 0;
 
@@ -47,6 +49,8 @@ struct JobItem {
     field("directory", &JobItem::directory);
     field("images", &JobItem::images);
     field("path", &JobItem::path);
+    field("findsFiles", &JobItem::finds_files);
+    field("datesFiles", &JobItem::dates_files);
     field("savedBytes", &JobItem::saved_bytes);
   }
 };
@@ -117,6 +121,7 @@ struct Outcome {
   // These describe the item's `path`.
   std::string real_path = {};
   bool is_directory = false, has_files = false;
+  std::string changed = {};  // the time of the last change in a volume
 
   static Outcome failure(std::string volume, const Error& error) {
     return {.volume = std::move(volume), .error = error.message(), .cause = cause_of(error)};
@@ -147,6 +152,7 @@ struct Outcome {
     field("realPath", &Outcome::real_path);
     field("isDirectory", &Outcome::is_directory);
     field("hasFiles", &Outcome::has_files);
+    field("changed", &Outcome::changed);
   }
 };
 

@@ -14,6 +14,7 @@
 #include "mk/volumes/placement.h"
 #include "operations/operation_steps.h"
 #include "operations/planning.h"
+#include "restoring/mixed_times.h"
 #include "saving/selection.h"
 
 namespace mk::backup {
@@ -85,8 +86,22 @@ rt::Task<> watch_step(const Run& run, Situation begun) {
   }
 }
 
+// Only the restore of a node or a site has a node in its spec.
+rt::Task<Result<void>> perform_in_step_with_partners(const Run& run, const Situation& now,
+                                                     Operation& worked) {
+  const volumes::Item& item = worked.status.items.at(now.step.item);
+  const bool gets_data = !worked.spec.is_move() && item.has_source();
+  if (gets_data && now.step.action == volumes::Action::kVerify && !worked.spec.node.empty())
+    MK_CO_TRY(co_await check_one_time(run, item, now.volume));
+  MK_CO_TRY(co_await perform_step(run, worked, now.step, now.volume));
+  if (gets_data && now.step.action == volumes::Action::kSwitch && item.skipped.empty() &&
+      !now.volume.annotation(kOfferedBackup).empty())
+    MK_CO_TRY(co_await run.annotate(now.volume, {{kOfferedBackup, ""}}));
+  co_return ok();
+}
+
 rt::Task<Result<void>> perform_watched(const Run& run, const Situation& now, Operation& worked) {
-  auto work = perform_step(run, worked, now.step, now.volume);
+  auto work = perform_in_step_with_partners(run, now, worked);
   if (!now.step.needs_node()) co_return co_await std::move(work);
   Result<void> done = Error(Reason::kConflict, "the step was interrupted");
   co_await rt::race(rt::store_into(std::move(work), done), watch_step(run, now));

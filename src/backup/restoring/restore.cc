@@ -19,6 +19,7 @@
 #include "operations/placement.h"
 #include "operations/planning.h"
 #include "operations/trash_search.h"
+#include "restoring/mixed_times.h"
 #include "saving/selection.h"
 
 namespace mk::backup {
@@ -266,7 +267,7 @@ rt::Task<Result<void>> mark_volume(const Run& run, api::Object volume, Entry sav
     out.entries.emplace_back(present).error = free.error().message();
     co_return free.error().is(Reason::kConflict) ? ok() : free;
   }
-  MK_CO_TRY(co_await run.annotate(volume, {{kLastBackup, saved.time}}));
+  MK_CO_TRY(co_await run.annotate(volume, {{kLastBackup, saved.time}, {kOfferedBackup, saved.time}}));
   MK_CO_ASSIGN(Operation operation, co_await create_operation(run, spec, first_status(run, {{item}})));
   MK_CO_ASSIGN(operation, co_await drive(run, operation, Reach::kApi));
   out.operations.push_back(std::move(operation));

@@ -199,9 +199,7 @@ struct Download {
               path, *inner.begin(), volumes::cancel_command(hold.operation)));
     }
     if (!choose().is_open) return false;
-    walk_tree(path, [&found](int /*parent*/, const char* /*name*/, const struct stat& info) {
-      found.time = std::max(found.time, rt::format_time(rt::WallTime(std::chrono::seconds(info.st_ctime))));
-    });
+    found.time = directory.last_change();
     return Error(Reason::kAlreadyExists, "the node already has a directory " + path + "; " + choose().shown);
   }
 };

@@ -77,9 +77,18 @@ rt::Task<Result<void>> examine_item(VolumeJob& job, restic::JobItem item, restic
   }
   if (item.volume.empty()) co_return ok();
   const auto volume = co_await job.volume(item.volume);
+  if (item.finds_files) MK_CO_TRY(volume);
   const bool is_own = volume.ok() && job.is_own(*volume);
   if (is_own) {
     MK_CO_TRY(co_await job.hold(*volume));
+    if (item.finds_files) {
+      std::tie(outcome.has_files, outcome.changed) =
+          co_await job.context.pool.run([directory = LocalDirectory(options, *volume), item] {
+            const bool has_files = !directory.is_missing();
+            return std::pair(has_files, has_files && item.dates_files ? directory.last_change() : "");
+          });
+      co_return ok();
+    }
     outcome.has_no_trash = trash_of(options).retention_of(*volume) == 0;
     outcome.mounts = co_await job.context.pool.run(
         [directory = LocalDirectory(options, *volume)] { return mounts_in(directory); });

@@ -23,6 +23,8 @@
 #include "mk/host/fs.h"
 #include "mk/host/open_below.h"
 #include "mk/host/relative_path.h"
+#include "mk/host/walk_tree.h"
+#include "mk/rt/clock.h"
 #include "mk/volumes/placement.h"
 #include "view/pod_view.h"
 #include "volumes/project_quota.h"
@@ -369,6 +371,14 @@ std::set<std::string> LocalDirectory::inner_places() const {
       out.insert(std::move(inner));
   }
   return out;
+}
+
+std::string LocalDirectory::last_change() const {
+  std::int64_t last = 0;
+  walk_tree(path(), [&last](int /*parent*/, const char* /*name*/, const struct stat& info) {
+    last = std::max<std::int64_t>(last, info.st_ctime);
+  });
+  return last == 0 ? "" : rt::format_time(rt::WallTime(std::chrono::seconds(last)));
 }
 
 bool LocalDirectory::is_missing() const {

@@ -54,6 +54,7 @@ class LocalDirectory {
   // Whether a restore of missing data has work. A tree without files of its own counts as data only if mk
   // created it for this volume.
   bool is_missing() const;
+  std::string last_change() const;  // of any file in it, as RFC 3339; "" if it has none
   // The mount points inside the directory, and the directories of other volumes there that have files.
   std::set<std::string> inner_places() const;
   // Fails if the directory belongs on a disk that is not mounted.

@@ -2,6 +2,8 @@
 
 import json
 import pathlib
+import re
+import shutil
 
 from lab.backups import BackupCase, keep_newest
 from lab.cluster import Cluster
@@ -107,3 +109,37 @@ class RestoredSite(BackupCase):
         eventually(lambda: serves(new, "far.example"))
         self.assertIn("mk.io/skip-runs-until", new.api.get(BATCH + "cronjobs/yearly")["metadata"]["annotations"])
         self.assertEqual([each["metadata"]["name"] for each in new.api.get(BATCH + "jobs")["items"]], ["pay"])
+
+    def test_a_pod_waits_if_only_some_of_its_claims_have_survived(self) -> None:
+        def days(app: str) -> list[str]:
+            name = self.ready_pod(cluster, app)
+            return [cluster.exec("default", name, "cat", f"/{claim}/day").stdout for claim in apps[app]]
+
+        def commands(claim: str) -> list[str]:
+            what = cluster.wait_finding("RestoreWaiting", "default/" + claim)["what"]
+            self.assertRegex(what, r"backup of \d{4}-.* has kept its files of \d{4}-")
+            return re.findall("[`'](mk backup [^`']*)[`']", what)
+
+        cluster = self.site(self.directory())
+        apps = {"mixed": ["db", "photos"], "even": ["index", "mail"], "lost": ["data", "wal"]}
+        for app, claims in apps.items():
+            self.run_app(cluster, app, claims=claims)
+        paths = {claim: self.path(cluster, claim) for claims in apps.values() for claim in claims}
+        for path in paths.values():
+            (path / "day").write_text("monday")
+        self.back_up(cluster)
+        cluster.mk_kubectl("scale", "deployment", "--all", "--replicas=0")
+        eventually(lambda: not cluster.pods("default"))
+        for claim, path in paths.items():
+            if claim in ("photos", "mail"):
+                (path / "day").write_text("friday")
+            else:
+                shutil.rmtree(path)
+
+        self.assertIn("different times", self.refusal(cluster, f"mk backup restore --node {cluster.host.name}"))
+        cluster.mk_kubectl("scale", "deployment", "--all", "--replicas=1")
+        self.assertEqual(days("lost"), ["monday", "monday"])
+        self.assertFalse(paths["db"].exists() or paths["index"].exists())
+        shell(cluster, commands("db")[0])
+        shell(cluster, "; ".join(reversed(commands("index"))))
+        eventually(lambda: (days("mixed"), days("even")) == (["monday", "friday"], ["monday", "monday"]), 60)
