@@ -6,9 +6,6 @@
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 
-#include "destination/pruning.h"
-#include "destination/repair.h"
-#include "destination/sample.h"
 #include "mk/api/record.h"
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
@@ -17,8 +14,11 @@
 #include "operations/adoption.h"
 #include "operations/operation_steps.h"
 #include "operations/planning.h"
+#include "operations/restore.h"
 #include "restoring/namespace_restore.h"
-#include "restoring/restore.h"
+#include "saving/pruning.h"
+#include "saving/repair.h"
+#include "saving/sample.h"
 #include "saving/save.h"
 
 namespace mk::backup {
@@ -54,15 +54,12 @@ rt::Task<Result<void>> try_backup(const Run& run, DestinationStatus& status, boo
                                   const Status& all) {
   MK_CO_ASSIGN(Ledger ledger, co_await open_ledger(run, status.address));
   const api::Seconds now{std::chrono::seconds(run.server.process.now_seconds())};
-  const std::string& own = run.server.files.cluster_id;
   if (!ledger.manifests.empty()) {
     const Manifest& previous = ledger.manifests.back();
-    if (status.newest && status.newest->cluster == own)
-      status.other_writer = previous.cluster == own ? "" : previous.server;
     note_newest(status, ledger);
     // A backup from the future has a wrong time, and does not count.
-    if (only_if_due && status.other_writer.empty() && previous.time <= run.now() &&
-        all.due(status, 1, now) > now && !ledger.record.has_new_damage())
+    if (only_if_due && previous.time <= run.now() && all.due(status, 1, now) > now &&
+        !ledger.record.has_new_damage())
       co_return co_await save_record(run, ledger.record);
   }
   const auto saved = co_await save_backup(run, ledger);

@@ -3,24 +3,12 @@
 #include <string>
 
 #include "operations/operations.h"
+#include "operations/request.h"
 #include "status.h"
 
 // The jobs of a server. Each runs in its turn, records in `status` what lasts, and returns {"items":
 // [ENTRY...]}.
 namespace mk::backup {
-
-// mk's commands build the request.
-struct Request {
-  std::string verb;  // now, check, delete, accept-loss, restore, move, undelete or adopt
-  api::Json body;
-  bool is_dry_run = false;
-  // A request can be withdrawn until it begins to create its VolumeOperations.
-  bool is_withdrawn = false, has_begun = false;
-  std::vector<std::string> operations = {}, notes = {};
-  // While an operation waits for pods, the job has no result, and continues with these in a later turn.
-  std::vector<Operation> followed = {};
-  std::vector<Entry> entries = {};
-};
 
 bool is_job_verb(std::string_view verb);
 bool is_volume_verb(std::string_view verb);

@@ -7,6 +7,7 @@
 #include "destination/ledger.h"
 #include "destination/password.h"
 #include "destination/saved_credentials.h"
+#include "destination/turn.h"
 #include "jobs.h"
 #include "mk/api/node_ready.h"
 #include "mk/api/resource.h"
@@ -19,11 +20,10 @@
 #include "mk/client/informer.h"
 #include "mk/rt/contain.h"
 #include "operations/operation_steps.h"
+#include "operations/restore.h"
 #include "restoring/browser.h"
-#include "restoring/restore.h"
-#include "restoring/site_restore.h"
 #include "schedule.h"
-#include "turn.h"
+#include "site_restore.h"
 
 namespace mk::backup {
 namespace {

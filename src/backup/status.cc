@@ -169,12 +169,6 @@ void Status::add_problems(const DestinationStatus& destination, api::Seconds sta
   if (!destination.check_error.empty())
     add("", {"", "BackupCheckFailed", "the backups could not be read back: " + destination.check_error,
              run_on_cluster("mk backup check", "after you removed the cause")});
-  if (!destination.other_writer.empty())
-    add("", {"", "BackupDestinationShared",
-             "a restored copy of this cluster on " + destination.other_writer +
-                 " adds backups to the same destination, so the newest may not be this cluster's",
-             Advice::next_step(AdviceStep::on_machine("mk backup list"),
-                               "then stop that copy, and delete its backups")});
   if (!last) return;
   for (const std::string& risk : last->risks) add(risk, {"", "BackupAtRisk", risk, backup_again()});
   for (const Entry& entry : last->entries) {

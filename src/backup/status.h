@@ -20,9 +20,8 @@ struct DestinationStatus {
   std::string address = {};
   std::optional<Manifest> newest = {};  // a summary
   std::string backup_error = {}, prune_error = {}, check_error = {};
-  std::string other_writer = {};  // a server of another cluster that has added a backup since this one's last
-  std::string checked = {};       // when the last check ended
-  std::int64_t checks = 0;        // their number, which selects the part that the next one reads
+  std::string checked = {};  // when the last check ended
+  std::int64_t checks = 0;   // their number, which selects the part that the next one reads
 
   static void fields(auto&& field) {
     constexpr auto kAlways = api::record::Form::kAlways;
@@ -30,7 +29,6 @@ struct DestinationStatus {
     field("backupError", &DestinationStatus::backup_error, kAlways);
     field("pruneError", &DestinationStatus::prune_error, kAlways);
     field("checkError", &DestinationStatus::check_error, kAlways);
-    field("otherWriter", &DestinationStatus::other_writer, kAlways);
     field("checked", &DestinationStatus::checked, kAlways);
     field("checks", &DestinationStatus::checks, kAlways);
   }

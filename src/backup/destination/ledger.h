@@ -4,7 +4,7 @@
 
 #include "destination/line.h"
 #include "destination/record.h"
-#include "run.h"
+#include "destination/run.h"
 
 namespace mk::backup {
 

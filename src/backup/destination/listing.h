@@ -3,7 +3,7 @@
 #include <span>
 
 #include "destination/line.h"
-#include "run.h"
+#include "destination/run.h"
 
 // The backups of all destinations. Their numbers are unique, so a number also selects a destination.
 namespace mk::backup {

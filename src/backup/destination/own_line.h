@@ -1,7 +1,7 @@
 #pragma once
 
 #include "destination/line.h"
-#include "run.h"
+#include "destination/run.h"
 
 // The cluster's Line is a ConfigMap, so that all servers agree on it and each snapshot has it.
 namespace mk::backup {

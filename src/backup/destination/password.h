@@ -1,6 +1,6 @@
 #pragma once
 
-#include "run.h"
+#include "destination/run.h"
 
 // The passwords of the backups that this machine knows. Without --backup-password-file, a server tries the
 // one that the servers share in a sealed Secret, and then the one that it has derived or that a restore has

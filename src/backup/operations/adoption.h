@@ -1,6 +1,6 @@
 #pragma once
 
-#include "jobs.h"
+#include "operations/request.h"
 
 namespace mk::backup {
 

@@ -1,7 +1,7 @@
 #pragma once
 
+#include "destination/run.h"
 #include "mk/volumes/decision.h"
-#include "run.h"
 
 namespace mk::backup {
 

@@ -4,8 +4,8 @@
 #include <string>
 #include <vector>
 
+#include "destination/run.h"
 #include "mk/volumes/plan.h"
-#include "run.h"
 
 // Reads and writes the VolumeOperations in the API.
 namespace mk::backup {

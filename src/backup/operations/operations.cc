@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "contents/selection.h"
 #include "mk/api/mirror.h"
 #include "mk/api/record.h"
 #include "mk/api/volume_backup.h"
@@ -12,10 +13,9 @@
 #include "mk/base/log.h"
 #include "mk/snapshots/places.h"
 #include "mk/volumes/placement.h"
+#include "operations/mixed_times.h"
 #include "operations/operation_steps.h"
 #include "operations/planning.h"
-#include "restoring/mixed_times.h"
-#include "saving/selection.h"
 
 namespace mk::backup {
 namespace {

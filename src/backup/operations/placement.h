@@ -3,8 +3,8 @@
 #include <string>
 #include <vector>
 
+#include "destination/run.h"
 #include "mk/volumes/placement.h"
-#include "run.h"
 
 // Gives volumes a node, and ends the pods that are in the way.
 namespace mk::backup {

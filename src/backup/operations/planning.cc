@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <filesystem>
 
+#include "contents/selection.h"
 #include "destination/ledger.h"
 #include "mk/api/mirror.h"
 #include "mk/api/node_ready.h"
@@ -24,9 +25,8 @@
 #include "operations/operation_steps.h"
 #include "operations/operations.h"
 #include "operations/placement.h"
+#include "operations/restore.h"
 #include "operations/trash_search.h"
-#include "restoring/restore.h"
-#include "saving/selection.h"
 
 namespace mk::backup {
 namespace {

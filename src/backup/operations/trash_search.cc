@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include "contents/selection.h"
 #include "mk/api/node_ready.h"
 #include "mk/api/record.h"
 #include "mk/api/resource.h"
@@ -10,7 +11,6 @@
 #include "mk/base/terminal_text.h"
 #include "mk/volumes/placement.h"
 #include "mk/volumes/trash.h"
-#include "saving/selection.h"
 
 namespace mk::backup {
 namespace {

@@ -1,7 +1,7 @@
 #pragma once
 
+#include "destination/run.h"
 #include "mk/volumes/plan.h"
-#include "run.h"
 
 namespace mk::backup {
 

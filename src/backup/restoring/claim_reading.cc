@@ -4,7 +4,7 @@
 
 #include "mk/api/record.h"
 #include "mk/host/relative_path.h"
-#include "restoring/restore.h"
+#include "operations/restore.h"
 
 namespace mk::backup {
 namespace {

@@ -2,8 +2,8 @@
 
 #include <functional>
 
+#include "destination/run.h"
 #include "mk/backup/reading.h"
-#include "run.h"
 
 namespace mk::backup {
 

@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "operations/restore.h"
 #include "restoring/namespace_plan.h"
-#include "restoring/restore.h"
 #include "restoring/saved_state.h"
 
 // Restores the claims among a namespace's objects, each with its data or not at all.

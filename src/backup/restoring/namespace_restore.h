@@ -1,7 +1,7 @@
 #pragma once
 
-#include "jobs.h"
 #include "mk/backup/object_report.h"
+#include "operations/request.h"
 
 // Carries out the plans of namespace_plan.h. Every step can be repeated.
 namespace mk::backup {

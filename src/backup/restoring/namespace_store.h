@@ -3,8 +3,8 @@
 #include <string>
 #include <vector>
 
+#include "destination/run.h"
 #include "restoring/namespace_plan.h"
-#include "run.h"
 
 // Reads and writes the NamespaceRestores in the API. One exists from before the first step of its plan until
 // after the last. The plan of a restore that has failed while no command was watching stays too.

@@ -131,7 +131,7 @@ class Surveyor {
     if (present_ && present_.deleting())
       co_return Error(Reason::kConflict, "the namespace " + request_.target() +
                                              " is being deleted; repeat the command when it is gone");
-    MK_CO_ASSIGN(all_, co_await find_backups(run_));
+    MK_CO_ASSIGN(all_, co_await find_backups(run_, request_.number));
     out_.notes = all_.notes;
     MK_CO_ASSIGN(const Choice choice, co_await choice_of_backup());
     auto choose = [all = all_, request = request_, choice, scratch = transit_directory(run_)] {
@@ -435,7 +435,7 @@ Result<void> check_object_request(const ObjectRequest& request) {
 }
 
 rt::Task<Result<std::shared_ptr<SavedState>>> open_planned_backup(const Run& run, const NamespacePlan& plan) {
-  MK_CO_ASSIGN(const AllBackups all, co_await find_backups(run));
+  MK_CO_ASSIGN(const AllBackups all, co_await find_backups(run, plan.request.number));
   for (const Located& each : all.backups)
     if (each.backup.number == plan.number && each.backup.time == plan.time)
       co_return co_await run.blocking([each, scratch = transit_directory(run)] {

@@ -4,9 +4,9 @@
 #include <string>
 #include <vector>
 
+#include "destination/run.h"
 #include "restoring/namespace_plan.h"
 #include "restoring/saved_state.h"
-#include "run.h"
 
 // Chooses the backup for a namespace's restore, and compares it with the cluster. It changes nothing.
 namespace mk::backup {

@@ -2,7 +2,7 @@
 
 #include <string>
 
-#include "run.h"
+#include "destination/run.h"
 
 // A Namespace that a restore or an undelete has created is marked with kAwaitsObjects. A restore may fill it
 // without consent, so the mark must end when the namespace is in use.

@@ -3,8 +3,8 @@
 #include <map>
 #include <string>
 
+#include "destination/run.h"
 #include "restoring/namespace_plan.h"
-#include "run.h"
 
 // Restores single objects of a namespace.
 namespace mk::backup {

@@ -6,6 +6,7 @@
 
 #include "mk/api/pods.h"
 #include "mk/api/resource.h"
+#include "mk/api/suspended_work.h"
 #include "mk/base/strings.h"
 
 namespace mk::backup {
@@ -55,7 +56,7 @@ void renew_subjects(api::Json& out, std::string_view from, const std::string& to
 }
 
 // A Job that had not ended in the backup may have ended since.
-bool is_suspended_by_restore(std::string_view resource, const api::Object& saved) {
+bool needs_suspension(std::string_view resource, const api::Object& saved) {
   return resource == "jobs.batch" && !api::flag(saved.json(), "spec.suspend");
 }
 
@@ -113,7 +114,7 @@ bool is_published_service(const api::Object& service) {
 }
 
 std::string why_not_starting(std::string_view resource, const api::Object& workload) {
-  if (is_suspended_by_restore(resource, workload))
+  if (needs_suspension(resource, workload))
     return "it is suspended, because it may have done its work; `mk doctor` shows how to resume it";
   if (api::flag(workload.json(), "spec.paused"))
     return "it is paused, and has no pods until `kubectl rollout resume`";
@@ -173,9 +174,9 @@ api::Json renewed_object(std::string_view resource, const api::Object& saved, co
               "deletionGracePeriodSeconds", "selfLink", "ownerReferences", "managedFields"});
   api::set(out, "metadata.namespace", api::text(ns));
   if (resource == "jobs.batch") renew_job(out);
-  if (is_suspended_by_restore(resource, saved)) {
+  if (needs_suspension(resource, saved)) {
     api::JsonObject annotations = api::object(out, "metadata.annotations");
-    annotations["mk.io/suspended-by-restore"] = "true";
+    annotations[api::kSuspendedByRestore] = "true";
     api::set(out, "metadata.annotations", std::move(annotations));
     api::set(out, "spec.suspend", true);
   }

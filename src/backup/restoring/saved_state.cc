@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "contents/site_files.h"
 #include "mk/api/readable.h"
 #include "mk/apiserver/stored_object.h"
 #include "mk/base/disk_space.h"
@@ -13,7 +14,6 @@
 #include "mk/base/strings.h"
 #include "mk/instance/cluster_secrets.h"
 #include "mk/snapshots/snapshot_file.h"
-#include "saving/site_files.h"
 
 namespace mk::backup {
 namespace {

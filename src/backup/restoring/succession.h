@@ -1,6 +1,6 @@
 #pragma once
 
-#include "run.h"
+#include "destination/run.h"
 
 // What a restored server inherits from the server of another name that it replaces. Each step can be
 // repeated.

@@ -1,9 +1,10 @@
 #include "saving/save.h"
 
+#include "contents/selection.h"
+#include "contents/site_files.h"
+#include "contents/unsaved_places.h"
 #include "destination/listing.h"
 #include "destination/password.h"
-#include "destination/pruning.h"
-#include "destination/repair.h"
 #include "destination/retention.h"
 #include "destination/saved_credentials.h"
 #include "destination/spare_files.h"
@@ -19,9 +20,8 @@
 #include "mk/volumes/scratch.h"
 #include "restoring/new_namespace.h"
 #include "saving/node_saving.h"
-#include "saving/selection.h"
-#include "saving/site_files.h"
-#include "saving/unsaved_places.h"
+#include "saving/pruning.h"
+#include "saving/repair.h"
 
 namespace mk::backup {
 namespace {

@@ -1,6 +1,6 @@
 #pragma once
 
-#include "run.h"
+#include "destination/run.h"
 
 namespace mk::backup {
 

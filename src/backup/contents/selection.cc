@@ -1,9 +1,11 @@
-#include "saving/selection.h"
+#include "contents/selection.h"
 
 #include <fmt/core.h>
 
 #include <algorithm>
 
+#include "contents/stored_objects.h"
+#include "contents/unsaved_places.h"
 #include "mk/api/mirror.h"
 #include "mk/api/pod_placement.h"
 #include "mk/api/pods.h"
@@ -13,8 +15,6 @@
 #include "mk/base/advice_steps.h"
 #include "mk/base/strings.h"
 #include "mk/volumes/placement.h"
-#include "saving/stored_objects.h"
-#include "saving/unsaved_places.h"
 
 namespace mk::backup {
 namespace {

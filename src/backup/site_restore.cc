@@ -1,14 +1,17 @@
-#include "restoring/site_restore.h"
+#include "site_restore.h"
 
 #include <fmt/core.h>
 
 #include <algorithm>
 #include <boost/json/object.hpp>
 
+#include "contents/selection.h"
+#include "contents/site_files.h"
 #include "destination/ledger.h"
 #include "destination/own_line.h"
 #include "destination/password.h"
 #include "destination/saved_credentials.h"
+#include "destination/turn.h"
 #include "mk/api/editors/corev1.h"
 #include "mk/api/host_path_marks.h"
 #include "mk/api/record.h"
@@ -20,14 +23,11 @@
 #include "mk/instance/health_notes.h"
 #include "mk/rt/clock.h"
 #include "mk/snapshots/snapshots.h"
+#include "operations/restore.h"
 #include "operations/trash_search.h"
-#include "restoring/restore.h"
 #include "restoring/succession.h"
 #include "restoring/suspension.h"
-#include "saving/selection.h"
-#include "saving/site_files.h"
 #include "status.h"
-#include "turn.h"
 
 namespace mk::backup {
 namespace {

@@ -1,4 +1,4 @@
-#include "run.h"
+#include "destination/run.h"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-#include "saving/unsaved_places.h"
+#include "contents/unsaved_places.h"
 
 #include <fmt/core.h>
 

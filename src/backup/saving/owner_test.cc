@@ -14,12 +14,12 @@
 #include <catch2/catch.hpp>
 #include <random>
 
-#include "destination/pruning.h"
 #include "destination/retention.h"
 #include "mk/base/strings.h"
 #include "mk/volumes/choice.h"
 #include "mk/volumes/decision.h"
-#include "restoring/restore.h"
+#include "operations/restore.h"
+#include "saving/pruning.h"
 
 namespace mk::backup {
 namespace {

@@ -1,4 +1,4 @@
-#include "destination/pruning.h"
+#include "saving/pruning.h"
 
 #include <fmt/core.h>
 
@@ -12,9 +12,9 @@
 #include "mk/snapshots/places.h"
 #include "operations/operation_steps.h"
 #include "operations/operations.h"
+#include "operations/restore.h"
 #include "restoring/inert_copy.h"
 #include "restoring/namespace_store.h"
-#include "restoring/restore.h"
 
 namespace mk::backup {
 namespace {

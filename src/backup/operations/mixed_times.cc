@@ -1,4 +1,4 @@
-#include "restoring/mixed_times.h"
+#include "operations/mixed_times.h"
 
 #include <fmt/core.h>
 

@@ -1,4 +1,4 @@
-#include "saving/site_files.h"
+#include "contents/site_files.h"
 
 #include <fmt/core.h>
 #include <sys/stat.h>

@@ -1,4 +1,4 @@
-#include "saving/stored_objects.h"
+#include "contents/stored_objects.h"
 
 #include <algorithm>
 #include <set>

@@ -3,9 +3,9 @@
 #include <string>
 #include <vector>
 
+#include "destination/run.h"
 #include "mk/api/places.h"
 #include "mk/volumes/operation.h"
-#include "run.h"
 
 // The restore of a node or a site keeps the files that it finds. A volume that would get older data beside
 // such files is not exchanged, so its pods wait until the administrator restores one of the claims in place.

@@ -1,4 +1,4 @@
-#include "destination/sample.h"
+#include "saving/sample.h"
 
 #include <algorithm>
 

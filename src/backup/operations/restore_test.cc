@@ -1,4 +1,4 @@
-#include "restoring/restore.h"
+#include "operations/restore.h"
 
 #include <catch2/catch.hpp>
 

@@ -1,6 +1,6 @@
 #pragma once
 
-#include "run.h"
+#include "destination/run.h"
 
 // Names the places that are no volumes, and that a backup therefore lacks.
 namespace mk::backup {

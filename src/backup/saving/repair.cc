@@ -1,15 +1,15 @@
-#include "destination/repair.h"
+#include "saving/repair.h"
 
 #include <fmt/core.h>
 
 #include <algorithm>
 
-#include "destination/pruning.h"
 #include "destination/spare_files.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
 #include "mk/pki/certificate.h"
 #include "mk/restic/format.h"
+#include "saving/pruning.h"
 
 namespace mk::backup {
 namespace {

@@ -1,10 +1,11 @@
-#include "restoring/restore.h"
+#include "operations/restore.h"
 
 #include <fmt/core.h>
 
 #include <algorithm>
 #include <boost/json/array.hpp>
 
+#include "contents/selection.h"
 #include "destination/ledger.h"
 #include "mk/api/mirror.h"
 #include "mk/api/resource.h"
@@ -14,13 +15,12 @@
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
 #include "mk/base/terminal_text.h"
+#include "operations/mixed_times.h"
 #include "operations/operation_steps.h"
 #include "operations/operations.h"
 #include "operations/placement.h"
 #include "operations/planning.h"
 #include "operations/trash_search.h"
-#include "restoring/mixed_times.h"
-#include "saving/selection.h"
 
 namespace mk::backup {
 namespace {

@@ -1,4 +1,4 @@
-#include "turn.h"
+#include "destination/turn.h"
 
 #include <algorithm>
 #include <array>
