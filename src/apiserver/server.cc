@@ -235,6 +235,7 @@ void Server::build() {
                                          options_.list_limits);
   definitions_ = std::make_unique<Definitions>(cacher_, table_, ask);
   nodes_ = std::make_unique<NodeProxy>(loop_, clock_, cacher_, options_);
+  if (options_.is_copy) nodes_->avoid_silent_nodes();
   const auto kubelets = [this](const std::string& node) { return nodes_->kubelet_of(node); };
   scraper_ = std::make_unique<MetricsScraper>(clock_, group_, kubelets);
   add_metrics_api(*definitions_, virtuals_, cacher_, *scraper_);

@@ -149,16 +149,25 @@ rt::Task<Result<api::Json>> check_everywhere(const Run& run, Status& status, Req
 }
 
 // Backups of earlier releases may have one number in two destinations.
-rt::Task<Result<api::Json>> delete_backup(const Run& run, Status& status, std::int64_t number) {
+rt::Task<Result<api::Json>> delete_backup(const Run& run, Status& status, std::int64_t number,
+                                          bool is_foreign) {
   if (number < 1) co_return Error(Reason::kInvalid, "a backup is deleted by its number");
   std::optional<Ledger> found;
   Error failure(Reason::kNotFound, fmt::format("there is no backup {}; `mk backup list` shows them", number));
   for (const DestinationStatus& destination : status.destinations) {
     auto ledger = co_await open_ledger(run, destination.address);
     if (!ledger.ok()) failure = ledger.error();
-    if (!ledger.ok() || (std::ranges::count(ledger->record.backups, number, &KnownBackup::number) == 0 &&
-                         std::ranges::count(ledger->listing.backups, number, &Listed::number) == 0))
-      continue;
+    if (!ledger.ok()) continue;
+    const auto is_known = [number](const KnownBackup& each) {
+      return each.number == number && !each.is_foreign;
+    };
+    const bool has_foreign = std::ranges::count(ledger->listing.foreign, number, &Listed::number) > 0;
+    const bool has_own = std::ranges::any_of(ledger->record.backups, is_known) ||
+                         std::ranges::count(ledger->listing.backups, number, &Listed::number) > 0;
+    if (has_foreign && !is_foreign)
+      failure =
+          Error(Reason::kConflict, fmt::format("backup {} is of another line; --foreign deletes it", number));
+    if (!(is_foreign ? has_foreign : has_own)) continue;
     if (found)
       co_return Error(
           Reason::kConflict,
@@ -167,7 +176,7 @@ rt::Task<Result<api::Json>> delete_backup(const Run& run, Status& status, std::i
     found = std::move(*ledger);
   }
   if (!found) co_return failure;
-  const auto pruned = co_await prune(run, *found, {.number = number});
+  const auto pruned = co_await prune(run, *found, {.number = number, .is_foreign = is_foreign});
   note_newest(*std::ranges::find(status.destinations, found->record.address, &DestinationStatus::address),
               *found);
   MK_CO_TRY(pruned);
@@ -342,7 +351,10 @@ rt::Task<Result<api::Json>> run_requested_job(const Run& run, Status& status, Re
   if (request.verb == "check") co_return co_await check_everywhere(run, status, request);
   MK_CO_TRY(check_not_copy(run));
   if (request.verb == "accept-loss") co_return co_await accept_losses(run, status, request);
-  co_return co_await delete_backup(run, status, api::num(request.body, "number"));
+  // The number has another field, so that a server that knows no lines deletes nothing.
+  if (const std::int64_t foreign = api::num(request.body, "foreign"); foreign != 0)
+    co_return co_await delete_backup(run, status, foreign, true);
+  co_return co_await delete_backup(run, status, api::num(request.body, "number"), false);
 }
 
 rt::Task<Result<api::Json>> run_scheduled_job(const Run& run, Status& status,

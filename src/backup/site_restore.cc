@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <boost/json/object.hpp>
+#include <ranges>
 
 #include "contents/selection.h"
 #include "contents/site_files.h"
@@ -100,17 +101,15 @@ Result<Located> choose_site_backup(const AllBackups& all, const Choice& choice) 
   std::erase_if(fitting, [&choice](const Listed& each) { return !each.fits(choice); });
   const std::string why = describe_divergence(fitting);
   if (why.empty()) return *found;
-  return Error(Reason::kConflict,
-               fmt::format("{}. Nothing was changed. {}", why,
-                           choice.number == 0 ? "Choose one with --number"
-                                              : "Give only the destination of the one that you mean"));
+  return Error(Reason::kConflict, fmt::format("{}. Nothing was changed. {}", why, "Choose one with --line"));
 }
 
 // A destination with a later password has backups that could not be listed.
 Line line_of_restore(const AllBackups& all, const Listed& chosen) {
-  std::set<std::string> read;
+  std::map<std::string, std::string> newest;  // by destination
   for (const Located& each : all.backups)
-    if (!all.has_later_password) read.insert(each.catalog.destination().text());
+    if (!all.has_later_password) newest.try_emplace(each.catalog.destination().text(), each.backup.snapshot);
+  const auto read = std::views::values(newest);
   return line_from(chosen, all.of_site(chosen.site), {read.begin(), read.end()},
                    rt::format_time(rt::make_real_clock()->now()));
 }
@@ -200,6 +199,8 @@ Result<void> write_site_plan(const instance::Options& options, const Manifest& m
 
 Result<void> restore_site_from(instance::Options& options, const Choice& choice, SitePurpose purpose,
                                const std::string& directory) {
+  if (purpose != SitePurpose::kTrial && file_exists(options.paths().copy_mark()))
+    return Error(Reason::kConflict, "this machine has a trial cluster. Add --trial, or first run `mk leave`");
   MK_ASSIGN(const DownloadedSite site, download_site(options, choice, directory));
   const Manifest& manifest = site.manifest;
   const auto snapshots = names_in(directory + "/" + kSnapshotDirectory);
@@ -220,6 +221,8 @@ Result<void> restore_site_from(instance::Options& options, const Choice& choice,
     return Error(Reason::kInternalError, "the site was not restored");
   MK_TRY(adopt_passwords(options, site.source.catalog.destination()));
   note_newest_backups(options, site.all);
+  if (purpose != SitePurpose::kTrial)
+    (void)mark_continued(site.source.catalog, site.source.backup);  // The destination may be read-only.
   MK_ASSIGN(const std::string settings, install_site_files(options, directory));
   if (!settings.empty())
     fmt::print("The old server's settings are in {}, without its name and addresses.\n", settings);

@@ -37,13 +37,15 @@ struct RestoreFlags {
   int number = 0;
   bool with_objects = false, is_partial = false, is_trial = false;
   std::vector<std::string> objects;
-  std::string plan;
+  std::string plan, line;
   bool activates = false;
 
   void declare(FlagSet& flags) {
     flags.boolean("site", site, "restore the whole site");
     flags.boolean("start", start, "enable and start mk's service after the site's restore");
     flags.boolean("trial", is_trial, "restore the site as a copy that cannot act on the outside");
+    flags.text("line", line,
+               "with --site: the line of backups to take, if several servers have continued the site");
     flags.text("node", node, "restore what this node has lost");
     flags.text("claim", claim, "restore this claim");
     flags.text("namespace", ns, "restore the claims of this namespace");
@@ -67,7 +69,8 @@ struct RestoreFlags {
 
   bool is_empty() const {
     return !site && !start && !is_trial && !in_place && !is_dry_run && !skips_checks && !with_objects &&
-           !is_partial && number == 0 && (node + claim + ns + as + to_ns + at).empty() && !chooses_objects();
+           !is_partial && number == 0 && (node + claim + ns + as + to_ns + at + line).empty() &&
+           !chooses_objects();
   }
 
   bool chooses_objects() const { return !objects.empty() || !plan.empty() || activates; }
@@ -81,7 +84,8 @@ struct RestoreFlags {
     if (chooses_objects() && !with_objects)
       return Error(Reason::kInvalid, "--object, --plan and --activate need --with-objects");
     if (start && !site) return Error(Reason::kInvalid, "--start needs --site");
-    if (is_trial && !site) return Error(Reason::kInvalid, "--trial needs --site");
+    if ((is_trial || !line.empty()) && !site)
+      return Error(Reason::kInvalid, "--trial and --line need --site");
     if (site && (is_dry_run || skips_checks))
       return Error(Reason::kInvalid, "--site has no --dry-run and no --skip-checks");
     if (is_partial && with_objects)
@@ -273,8 +277,8 @@ int restore_site_and_start(const instance::Options& options, const backup::Choic
 int restore_backup(const AdminFlags& flags, const RestoreFlags& what, const std::string& until,
                    bool is_json) {
   const auto purpose = what.is_trial ? backup::SitePurpose::kTrial : backup::SitePurpose::kReplacement;
-  if (what.start) return restore_site_and_start(flags.options(), {what.number, until}, purpose);
-  if (what.site) return restore_site_here(flags.options(), {what.number, until}, purpose);
+  if (what.start) return restore_site_and_start(flags.options(), {what.number, until, what.line}, purpose);
+  if (what.site) return restore_site_here(flags.options(), {what.number, until, what.line}, purpose);
   if (what.with_objects)
     return restore_with_objects(
         flags.kubeconfig(),
@@ -330,9 +334,13 @@ int backups(std::vector<std::string> arguments) {
   AdminFlags flags;
   RestoreFlags what;
   what.declare(flags.flags());
+  bool is_foreign = false;
+  flags.flags().boolean("foreign", is_foreign, "delete the backup that another line of the site has made");
   const Invocation call = read_invocation("backup", flags, arguments, with_service_settings);
   if (call.exit_code) return *call.exit_code;
   const std::string& verb = call.subcommand;
+  if (is_foreign && verb != "delete")
+    return refuse_usage("backup", "only `mk backup delete` takes --foreign");
   if (verb == "restore") {
     const auto until = parse_until(what.at);
     Result<void> valid = until.ok() ? what.check() : until.error();
@@ -359,8 +367,8 @@ int backups(std::vector<std::string> arguments) {
   if (verb == "password") return print_password(flags, arguments, call.is_json);
   const auto number = parse_int(call.operands.at(0));
   if (!number) return refuse_usage("backup", "NUMBER must be one that `mk backup list` shows");
-  return run_quiet_job(flags, verb, {{"number", *number}}, "deleted backup " + call.operands[0],
-                       call.is_json);
+  return run_quiet_job(flags, verb, {{is_foreign ? "foreign" : "number", *number}},
+                       "deleted backup " + call.operands[0], call.is_json);
 }
 
 }  // namespace mk::cmd

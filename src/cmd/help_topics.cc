@@ -46,11 +46,12 @@ const std::vector<HelpTopic>& help_topics() {
       {"snapshot prune", {"--name on-demand --snapshot-retention 3"}, "name snapshot-retention"},
       {"backup list", {"", "--backup-destination /mnt/usb"}, "backup-destination backup-password-file"},
       {"backup password", {""}, "backup-destination backup-password-file"},
-      {"backup delete", {"12"}},
+      {"backup delete", {"12"}, "foreign"},
       {"backup restore",
        {"--claim shop/db --in-place --at 2027-03-01", "--namespace shop --to-namespace shop-copy --dry-run",
         "--site --start --backup-destination /mnt/usb --backup-password-file password"},
-       "at number start trial in-place partial as to-namespace with-objects object plan activate dry-run "
+       "at number start trial line in-place partial as to-namespace with-objects object plan activate "
+       "dry-run "
        "skip-checks backup-destination backup-password-file"},
       {"backup history", {"shop/db"}},
       {"backup ls", {"shop/db /uploads --number 12"}, "at number"},

@@ -43,6 +43,7 @@ apiserver::ServerOptions api_options(const instance::Options& options,
     return warnings;
   };
   out.hides_placeholders_from = compat::is_helm;
+  out.is_copy = options.is_copy;
   out.read_access = [&options]() -> Result<apiserver::AccessOptions> {
     apiserver::AuditOptions audit;
     apiserver::AccessOptions access;

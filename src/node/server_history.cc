@@ -31,6 +31,8 @@ rt::Task<Result<bool>> ServerHistory::may(const apiserver::OperationCall& call, 
   review.set_kind();
   review.spec().user().set(call.user);
   for (const std::string& group : call.groups) review.spec().groups().append().set(group);
+  for (const auto& [key, values] : call.extra)
+    for (const std::string& value : values) review.spec().extra()[key].append().set(value);
   const auto attributes = review.spec().resource_attributes();
   attributes.verb().set(verb);
   attributes.version().set("v1");

@@ -19,6 +19,8 @@ struct OperationCall {
   std::string user = {};
   std::vector<std::string> groups = {};
   std::shared_ptr<net::Exchange> exchange = {};  // An operation that answers through it returns null.
+  std::map<std::string, std::vector<std::string>> extra =
+      {};  // of the user, by which a webhook may restrict it
 };
 using Operation = std::function<rt::Task<Result<api::Json>>(OperationCall call)>;
 using Operations = std::map<std::string, Operation>;  // by NAME

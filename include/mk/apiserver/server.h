@@ -67,6 +67,7 @@ struct ServerOptions : Certificates {
   std::function<std::vector<std::string>(const api::Object&)> extra_warnings;
   // If it is set, it selects the clients that get 404 for a default object that they may replace.
   std::function<bool(std::string_view field_manager)> hides_placeholders_from;
+  bool is_copy = false;  // The store's Nodes may be the machines of the original cluster.
 
   std::vector<std::string> service_account_keys;  // PEM; the first signs
   std::string sealing_secret;  // the same on all servers; seals the keys that the API keeps in Secrets

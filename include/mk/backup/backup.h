@@ -30,6 +30,7 @@ Result<api::Json> list_backups(const instance::Options& options);
 struct Choice {
   std::int64_t number = 0;  // 0: any
   std::string until;        // RFC 3339 in UTC; "": any time
+  std::string line = {};    // the beginning of the id of the cluster that has made it
 };
 
 enum class SitePurpose {

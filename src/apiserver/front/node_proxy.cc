@@ -1,9 +1,10 @@
 #include "front/node_proxy.h"
 
-#include <algorithm>
+#include "cacher/cached_object.h"
 
 #include "auth/removed_nodes.h"
 #include "backends/addresses.h"
+#include "cacher/cached_object.h"
 #include "errors/errors.h"
 #include "http/relay.h"
 #include "mk/api/nodes.h"
@@ -100,6 +101,11 @@ Result<net::HttpClient*> NodeProxy::direct_client(const std::string& node) {
   if (api::str(object.json(), "status.nodeInfo.containerRuntimeVersion") == "simulated://")
     return Error(Reason::kBadRequest, "node " + node + " is simulated, and runs no containers");
   if (node == own_node_) return make_client(node, "http://" + node, dial_own_);
+  if (avoids_until_) {
+    const Object lease = cacher_.get(api::resources::kLeases, api::Key("kube-node-lease", node));
+    if (!lease || revision_of(lease) <= *avoids_until_)
+      return Error(Reason::kServiceUnavailable, "node " + node + " has not joined this trial cluster");
+  }
   const std::string address(api::node_address(object.json(), "InternalIP"));
   if (address.empty())
     return Error(Reason::kServiceUnavailable, "node " + node + " has not reported an address yet");

@@ -33,6 +33,8 @@ class NodeProxy {
   void set_own_kubelet(std::string node, net::Dial dial) {
     own_node_ = std::move(node), dial_own_ = std::move(dial);
   }
+  // From now on, this server connects only to its own node and to those that renew their Lease here.
+  void avoid_silent_nodes() { avoids_until_ = cacher_.store().revision(); }
 
  private:
   struct Target {
@@ -53,6 +55,7 @@ class NodeProxy {
   pki::KeyPair client_;
   std::string ca_pem_, own_node_;
   net::Dial dial_own_;
+  std::optional<store::Revision> avoids_until_;
   std::map<std::string, std::unique_ptr<net::HttpClient>> kubelets_;  // by node and the way to it
   EndpointProxy endpoints_;
   NodeTunnels tunnels_;

@@ -74,6 +74,7 @@ rt::Task<Result<Json>> ServerPaths::answer(Call& call) {
   if (path.size() > name.size()) asked.rest = path.substr(name.size() + 1);
   asked.user = call.user.name;
   asked.groups = call.user.groups;
+  asked.extra = call.user.extra;
   asked.exchange = call.exchange;
   if (!request.body.empty() && request.headers.get("Content-Type") != "application/octet-stream") {
     MK_CO_ASSIGN(asked.body, api::parse_json(request.body, charged_data(8)));

@@ -25,7 +25,8 @@ struct Listed {
   std::string line = {};  // an Ancestry (line.h); v1.37.3+mk.5 has recorded none
 
   bool fits(const Choice& choice) const {
-    return (choice.number == 0 || number == choice.number) && (choice.until.empty() || time <= choice.until);
+    return (choice.number == 0 || number == choice.number) &&
+           (choice.until.empty() || time <= choice.until) && cluster.starts_with(choice.line);
   }
   // Numbers keep the order when a clock is wrong.
   auto order() const { return std::tie(number, time); }

@@ -29,6 +29,8 @@ bool is_own_record(const Run& run, const DestinationRecord& record) {
          (record.server.empty() || record.server == snapshots::node_name_of(options));
 }
 
+constexpr char kContinuedFile[] = "site/continued";
+
 void load_manifests(Ledger& ledger, std::map<std::string, std::string>& errors) {
   for (Listed& each : std::exchange(ledger.listing.backups, {})) {
     const auto manifest = ledger.catalog.load(each);
@@ -62,7 +64,8 @@ Result<Ledger> compare_destination(Ledger out, const std::vector<DestinationReco
   std::tie(out.record.mount_point, out.record.file_system) = destination.disk();
   MK_ASSIGN(out.record, identify(known, out.record, out.listing, addresses));
   std::map<std::string, std::string> errors;
-  out.ancestry = line.in(destination.text(), out.listing.backups);
+  out.ancestry = line.in(out.listing.backups);
+  out.continued = parse_ancestry(out.catalog.store().read(kContinuedFile).value_or(""));
   load_manifests(out, errors);
   out.record.compare(out.listing);
   // A restored store lacks the damage that was found after its snapshot.
@@ -87,6 +90,9 @@ std::set<std::string> Ledger::shared_backups() const {
   std::vector<Listed> all = listing.backups;
   all.insert(all.end(), listing.foreign.begin(), listing.foreign.end());
   std::set<std::string> out, clusters;
+  for (const Listed& each : listing.backups)
+    if (continued.contains(each.cluster) && continued.at(each.cluster) == each.number)
+      out.insert(each.snapshot);
   for (auto other = listing.foreign.rbegin(); other != listing.foreign.rend(); ++other) {
     if (!clusters.insert(other->cluster).second) continue;
     const Ancestry theirs = ancestry_of(*other, all);
@@ -96,7 +102,16 @@ std::set<std::string> Ledger::shared_backups() const {
   return out;
 }
 
-void Ledger::take_foreign(std::int64_t number) {
+Result<void> mark_continued(const Catalog& catalog, const Listed& backup) {
+  return catalog.store().write(kContinuedFile, ancestry_text({{backup.cluster, backup.number}}));
+}
+
+Result<void> unmark_continued(const Catalog& catalog) {
+  return catalog.store().remove(kContinuedFile);
+}
+
+std::size_t Ledger::take_foreign(std::int64_t number) {
+  const std::size_t before = manifests.size();
   for (auto i = std::ssize(listing.foreign); i-- > 0;) {
     const auto backup = listing.foreign.begin() + i;
     const auto manifest = foreign_manifests.begin() + i;
@@ -106,6 +121,7 @@ void Ledger::take_foreign(std::int64_t number) {
     listing.foreign.erase(backup);
     foreign_manifests.erase(manifest);
   }
+  return manifests.size() - before;
 }
 
 std::map<std::string, std::set<std::string>> Ledger::named_snapshots() const {

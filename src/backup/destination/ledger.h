@@ -17,11 +17,13 @@ struct Ledger {
   std::int64_t last_number = 0;          // of all destinations
   Ancestry ancestry = {};                // of this cluster
   std::vector<Manifest> foreign_manifests = {};  // the summaries of listing.foreign
+  Ancestry continued = {};  // the backup from which a site was restored that has made no backup yet
 
   // The backups of this cluster that another line has as its ancestors too.
   std::set<std::string> shared_backups() const;
-  // Makes the foreign backups of this number the oldest own ones, so that they can be deleted.
-  void take_foreign(std::int64_t number);
+  // Makes the foreign backups of this number the oldest own ones, so that they can be deleted. Returns how
+  // many.
+  std::size_t take_foreign(std::int64_t number);
   // The snapshots that the backups of all lines name, by repository.
   std::map<std::string, std::set<std::string>> named_snapshots() const;
   // The repository that gets the next backup's own files.
@@ -48,5 +50,10 @@ rt::Task<Result<std::vector<std::string>>> accept_loss(const Run& run, std::stri
 rt::Task<Result<std::string>> site_id(const Run& run);
 // The digest of the repository's file `config`; "" if it cannot be read. Blocking.
 std::string identity_of(const Catalog& catalog, const std::string& repository);
+
+// A returning server's retention must keep the backup from which its site was restored, although no backup of
+// the new line names it yet. Both block.
+Result<void> mark_continued(const Catalog& catalog, const Listed& backup);
+Result<void> unmark_continued(const Catalog& catalog);
 
 }  // namespace mk::backup

@@ -94,28 +94,33 @@ std::vector<Listed> ends_of_lines(std::span<const Listed> all) {
   return out;
 }
 
-Line Line::continued(const std::string& former_cluster, std::int64_t last_number,
-                     const std::string& now) const {
+Line Line::continued(const std::vector<std::string>& former, const std::string& server,
+                     std::int64_t last_number, const std::string& now) const {
   Line out = *this;
   Ancestry known = parse_ancestry(ancestors);
   extend_ancestry(known, cluster, last_number);
   out.ancestors = ancestry_text(known);
-  out.parents.push_back({cluster, now});
-  // The snapshot may be from before an earlier restore on this machine.
-  if (!former_cluster.empty() && former_cluster != cluster) out.parents.push_back({former_cluster, now});
+  out.parents.push_back({cluster, now, {}, std::ranges::count(former, cluster) > 0 ? server : ""});
+  // The snapshot may be from before earlier restores on this machine.
+  for (const std::string& each : former)
+    if (std::ranges::count(out.parents, each, &Parent::cluster) == 0)
+      out.parents.push_back({each, now, {}, server});
   while (out.parents.size() > kParentsMax) out.parents.erase(out.parents.begin());
   return out;
 }
 
-Ancestry Line::in(const std::string& address, std::span<const Listed> backups) const {
+Ancestry Line::in(std::span<const Listed> backups) const {
   Ancestry out = parse_ancestry(ancestors);
+  std::vector<Parent> open = parents;
+  std::erase_if(open, [backups](const Parent& parent) {
+    return std::ranges::find_first_of(backups, parent.read, {}, &Listed::snapshot) != backups.end();
+  });
   for (const Listed& each : backups) {
-    const auto has_made_it = [&](const Parent& parent) {
-      return parent.cluster == each.cluster && each.time <= parent.until &&
-             std::ranges::count(parent.read, address) == 0;
+    const auto has_made_it = [&each](const Parent& parent) {
+      const bool was_made_here = !parent.server.empty() && each.server == parent.server;
+      return parent.cluster == each.cluster && (was_made_here || each.time <= parent.until);
     };
-    if (each.cluster == cluster || std::ranges::any_of(parents, has_made_it))
-      add_recorded_ancestry(out, each);
+    if (each.cluster == cluster || std::ranges::any_of(open, has_made_it)) add_recorded_ancestry(out, each);
   }
   out[cluster] = std::numeric_limits<std::int64_t>::max();
   const Listed* first = first_of_cluster(cluster, backups);

@@ -25,12 +25,16 @@ std::vector<Listed> ends_of_lines(std::span<const Listed> all);
 // A former cluster whose last backup may be in a destination that was away at its end.
 struct Parent {
   std::string cluster = {}, until = {};
-  std::vector<std::string> read = {};  // In these destinations the numbers decide, so no clock matters.
+  // The snapshot of one backup in each destination that the restore has read. There the numbers decide, so no
+  // clock matters. An address would not do, because two disks may alternate at it.
+  std::vector<std::string> read = {};
+  std::string server = {};  // This machine has left that cluster, so none of its backups comes later.
 
   static void fields(auto&& field) {
     field("cluster", &Parent::cluster);
     field("until", &Parent::until);
     field("read", &Parent::read);
+    field("server", &Parent::server);
   }
 };
 
@@ -41,9 +45,11 @@ struct Line {
   std::vector<Parent> parents = {};
 
   // The line after a reset or the restore of a snapshot, which had no backup after `last_number`.
-  Line continued(const std::string& former_cluster, std::int64_t last_number, const std::string& now) const;
+  // `server` is this machine, which has had the `former` clusters.
+  Line continued(const std::vector<std::string>& former, const std::string& server, std::int64_t last_number,
+                 const std::string& now) const;
   // Which of the backups of one destination are this line's.
-  Ancestry in(const std::string& address, std::span<const Listed> backups) const;
+  Ancestry in(std::span<const Listed> backups) const;
 
   static void fields(auto&& field) {
     field("cluster", &Line::cluster);
@@ -53,7 +59,7 @@ struct Line {
   }
 };
 
-// The line of a site that is restored from `chosen`. `all` are the backups of the destinations `read`.
+// The line of a site that is restored from `chosen`. `read` is as in a Parent.
 Line line_from(const Listed& chosen, std::span<const Listed> all, std::vector<std::string> read,
                const std::string& now);
 

@@ -159,7 +159,7 @@ void AllBackups::keep_line(const std::string& site, const Line& line) {
   for (const auto& [catalog, backup] : backups)
     if (backup.site == site) by_address[catalog.destination().text()].push_back(backup);
   std::map<std::string, Ancestry> ancestries;
-  for (const auto& [address, listed] : by_address) ancestries[address] = line.in(address, listed);
+  for (const auto& [address, listed] : by_address) ancestries[address] = line.in(listed);
   for (Located& each : std::exchange(backups, {})) {
     const bool is_foreign =
         each.backup.site == site && !belongs_to(each.backup, ancestries[each.catalog.destination().text()]);
@@ -167,10 +167,20 @@ void AllBackups::keep_line(const std::string& site, const Line& line) {
   }
 }
 
+std::vector<std::string> AllBackups::notes_for_restore() const {
+  std::vector<std::string> out = notes;
+  if (!foreign.empty() && (backups.empty() || foreign.front().backup.time > backups.front().backup.time))
+    out.push_back(fmt::format("backup {} of {} is newer, but another line of this site has made it on {}",
+                              foreign.front().backup.number, foreign.front().backup.time,
+                              foreign.front().backup.server));
+  return out;
+}
+
 std::string describe_divergence(std::span<const Listed> backups) {
   std::vector<std::string> ends;
   for (const Listed& each : ends_of_lines(backups))
-    ends.push_back(fmt::format("backup {}, made {} on {}", each.number, each.time, each.server));
+    ends.push_back(fmt::format("backup {}, made {} on {} (--line {})", each.number, each.time, each.server,
+                               each.cluster.substr(0, 8)));
   if (ends.size() < 2) return "";
   return "after a restore, several servers have continued this site with different data. Their newest are " +
          join(ends, ", and ");

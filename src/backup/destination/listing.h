@@ -21,6 +21,7 @@ struct AllBackups {
 
   std::span<const Located> before(const Manifest& manifest) const;
   std::vector<Listed> of_site(const std::string& site) const;  // without the foreign ones
+  std::vector<std::string> notes_for_restore() const;          // They also name a newer foreign backup.
   // Moves the site's backups that are not of this line to `foreign`.
   void keep_line(const std::string& site, const Line& line);
 };

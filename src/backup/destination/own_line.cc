@@ -8,6 +8,7 @@
 #include "mk/api/resource.h"
 #include "mk/base/log.h"
 #include "mk/snapshots/places.h"
+#include "mk/snapshots/snapshots.h"
 
 namespace mk::backup {
 namespace {
@@ -44,7 +45,7 @@ rt::Task<Result<Line>> own_line(const Run& run) {
     std::int64_t last_number = 0;
     for (const DestinationRecord& each : records) last_number = std::max(last_number, each.last_number);
     const auto former = snapshots::former_cluster_ids(run.server.options.paths());
-    line = stored->continued(former.empty() ? "" : former.back(), last_number, run.now());
+    line = stored->continued(former, snapshots::node_name_of(run.server.options), last_number, run.now());
   }
   line.cluster = cluster;
   line.began = run.now();

@@ -174,7 +174,7 @@ std::string describe_foreign(const DestinationRecord& record) {
   return fmt::format(
       "{} also has the backups of a former server or a restored copy of this site, up to backup {}, made on "
       "{}. "
-      "A restore takes them only with --number, and that of the whole site needs a --number",
+      "A restore takes them only with --number, and that of the whole site needs --line",
       record.address, newest->number, newest->foreign_server);
 }
 

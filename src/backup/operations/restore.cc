@@ -117,7 +117,7 @@ std::string newest_time(const Manifest& manifest) {
 Result<ChosenBackup> newest_with(const AllBackups& all, const volumes::OperationSpec& request,
                                  const std::set<std::string>& held) {
   std::optional<ChosenBackup> found;
-  std::vector<std::string> notes = all.notes;
+  std::vector<std::string> notes = all.notes_for_restore();
   std::vector<Entry> missing;  // in the newest backup that knows of any
   for (const Located& each : all.backups) {
     // A later backup may have the last copy of a claim that was deleted by then.

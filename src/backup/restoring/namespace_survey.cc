@@ -132,7 +132,7 @@ class Surveyor {
       co_return Error(Reason::kConflict, "the namespace " + request_.target() +
                                              " is being deleted; repeat the command when it is gone");
     MK_CO_ASSIGN(all_, co_await find_backups(run_, request_.number));
-    out_.notes = all_.notes;
+    out_.notes = all_.notes_for_restore();
     MK_CO_ASSIGN(const Choice choice, co_await choice_of_backup());
     auto choose = [all = all_, request = request_, choice, scratch = transit_directory(run_)] {
       return choose_saved_namespace(all, request, choice, scratch);

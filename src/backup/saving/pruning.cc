@@ -150,8 +150,10 @@ Result<std::vector<Listed>> give_up_backups(Ledger& ledger, const Pruning& pruni
   DestinationRecord& record = ledger.record;
   Listing& listing = ledger.listing;
   std::vector<Listed> out;
-  ledger.take_foreign(pruning.number);
+  // Two lines may have given a backup the same number.
+  const std::size_t foreign = pruning.is_foreign ? ledger.take_foreign(pruning.number) : 0;
   std::vector<std::size_t> deleted = backups_to_delete(ledger.manifests, retention, pruning);
+  if (pruning.is_foreign) std::erase_if(deleted, [foreign](std::size_t i) { return i >= foreign; });
   const auto shared = pruning.number == 0 ? ledger.shared_backups() : std::set<std::string>();
   std::erase_if(deleted, [&](std::size_t i) { return shared.contains(listing.backups[i].snapshot); });
   std::ranges::reverse(deleted);
@@ -164,7 +166,8 @@ Result<std::vector<Listed>> give_up_backups(Ledger& ledger, const Pruning& pruni
     ledger.manifests.erase(ledger.manifests.begin() + static_cast<std::ptrdiff_t>(i));
   }
   for (const KnownBackup& known : record.backups) {
-    if (pruning.number == 0 || known.number != pruning.number || known.presence == Presence::kPresent)
+    if (pruning.number == 0 || pruning.is_foreign || known.number != pruning.number ||
+        known.presence == Presence::kPresent)
       continue;
     const auto file = std::ranges::find(listing.unreadable, known.snapshot, &Listed::snapshot);
     record.runs.clear();  // Its data stays, as after accept_loss().

@@ -9,6 +9,7 @@ namespace mk::backup {
 
 struct Pruning {
   std::int64_t number = 0;  // a backup to delete, also of another cluster; 0 applies the retention
+  bool is_foreign = false;  // That backup is of another line.
   // The destination is short of room, so uploads that a later run could continue go too.
   bool is_full = false;
   std::vector<Entry> in_use = {};       // by the running backup

@@ -241,7 +241,8 @@ class Saving {
   // A restored store lacks the numbers that the other destinations got after its snapshot.
   rt::Task<std::int64_t> last_number() {
     const std::int64_t others = std::ssize(run_.server.options.backup_destinations) - 1;
-    if (others == 0 || previous_.cluster == manifest_.cluster) co_return ledger_.last_number;
+    if (others == 0 || (previous_.cluster == manifest_.cluster && ledger_.listing.foreign.empty()))
+      co_return ledger_.last_number;
     const AllBackups all = (co_await find_backups(run_)).value_or(AllBackups());
     // One that cannot be read has probably got a backup in the same round as this one.
     std::int64_t out = ledger_.last_number + (all.notes.empty() || previous_.number == 0 ? 0 : others);
@@ -370,6 +371,9 @@ class Saving {
       (void)co_await check_repository(run_, ledger_, site_, kAllData);  // The first error says more.
       co_return saved.error();
     }
+    // This backup's line now names its ancestors. The next backup repeats a removal that fails.
+    if (!ledger_.continued.contains(manifest_.cluster) && !std::exchange(ledger_.continued, {}).empty())
+      (void)co_await run_.blocking([catalog = catalog_] { return unmark_continued(catalog); });
     ledger_.listing.backups.push_back(*saved);
     ledger_.manifests.push_back(manifest_.summary());
     record_.compare(ledger_.listing);

@@ -81,6 +81,9 @@ rt::Task<Result<void>> examine_item(VolumeJob& job, restic::JobItem item, restic
   const bool is_own = volume.ok() && job.is_own(*volume);
   if (is_own) {
     MK_CO_TRY(co_await job.hold(*volume));
+    if (item.dates_files)
+      MK_CO_TRY(co_await job.context.pool.run(
+          [directory = LocalDirectory(options, *volume)] { return directory.check_visible(); }));
     if (item.finds_files) {
       std::tie(outcome.has_files, outcome.changed) =
           co_await job.context.pool.run([directory = LocalDirectory(options, *volume), item] {

@@ -373,6 +373,13 @@ std::set<std::string> LocalDirectory::inner_places() const {
   return out;
 }
 
+Result<void> LocalDirectory::check_visible() const {
+  MK_TRY(check_disk());
+  const std::string required = is_provisioned_ ? base_ : path_;
+  const bool is_own_folder = real_path(required) == real_path(node_folder_);
+  return required.empty() || is_own_folder || file_exists(required) ? ok() : missing_directory(required);
+}
+
 std::string LocalDirectory::last_change() const {
   std::int64_t last = 0;
   walk_tree(path(), [&last](int /*parent*/, const char* /*name*/, const struct stat& info) {

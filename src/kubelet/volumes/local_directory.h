@@ -57,6 +57,8 @@ class LocalDirectory {
   std::string last_change() const;  // of any file in it, as RFC 3339; "" if it has none
   // The mount points inside the directory, and the directories of other volumes there that have files.
   std::set<std::string> inner_places() const;
+  // Fails if files of the volume could be on a disk that the node does not see now.
+  Result<void> check_visible() const;
   // Fails if the directory belongs on a disk that is not mounted.
   Result<void> check_disk() const;
   // For a volume that mk has not provisioned: checks its disk, and records that and where its path leads.

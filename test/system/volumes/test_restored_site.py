@@ -7,7 +7,7 @@ import shutil
 
 from lab.backups import BackupCase, keep_newest
 from lab.cluster import Cluster
-from lab.fixture import pod
+from lab.fixture import long, pod
 from lab.manual import shell
 from lab.wait import eventually
 
@@ -39,18 +39,25 @@ class RestoredSite(BackupCase):
         shell(new, restore)
         self.ready_pod(new.start(), "db", node=new.host.name)
         self.assertNotIn("no backup yet", shell(new, "mk status", check=False).stdout)
-        save(new, "friday")
         save(old.start(), "stale")
-        self.assertEqual(states(old), {1: "Good", 2: "Foreign", 3: "Good"})
-        self.assertEqual(states(new), {1: "Good", 2: "Good", 3: "Foreign"})
+        self.assertEqual(states(new), {1: "Good", 2: "Foreign"}, "the old server keeps the backup that was restored")
+        save(new, "friday")
+        save(old, "staler")
+        self.assertEqual(states(old), {1: "Good", 3: "Foreign", 4: "Good"})
+        self.assertEqual(states(new), {1: "Good", 3: "Good", 4: "Foreign"})
         self.assertEqual(shell(new, "mk backup get default/db day -").stdout, "friday")
-        self.assertEqual(shell(new, "mk backup get default/db day - --number 3").stdout, "stale")
-        self.assertRegex(self.refusal(self.spare(old, destination), restore), "backup 2, made .* backup 3, made .* --number")
+        self.assertEqual(shell(new, "mk backup get default/db day - --number 4").stdout, "staler")
+        third = self.spare(old, destination)
+        [line] = re.findall(r"backup 3, made [^(]*\((--line \w+)\), and backup 4", self.refusal(third, restore))
+        self.assertIn("restoring backup 3", shell(third, f"{restore} --trial {line}").stdout)
+        self.assertIn("has a trial cluster", self.refusal(third, f"{restore} {line}"))
 
         save(new, "saturday")
-        self.assertEqual(states(new), {1: "Good", 3: "Foreign", 4: "Good"})
+        self.assertEqual(states(new), {1: "Good", 4: "Foreign", 5: "Good"})
         self.assertIn(old.host.name, new.wait_finding("BackupDestinationShared")["what"])
-        shell(new, "mk backup delete 3; mk backup check")
+        self.assertIn("--foreign deletes it", self.refusal(new, "mk backup delete 4"))
+        self.assertIn("there is no backup 5", self.refusal(new, "mk backup delete 5 --foreign"))
+        shell(new, "mk backup delete 4 --foreign; mk backup check")
         eventually(lambda: "BackupDestinationShared" not in {each["reason"] for each in new.doctor()})
 
     def test_a_trial_cannot_act_on_the_outside_and_unfinished_work_waits_for_its_owner(self) -> None:
@@ -109,6 +116,18 @@ class RestoredSite(BackupCase):
         eventually(lambda: serves(new, "far.example"))
         self.assertIn("mk.io/skip-runs-until", new.api.get(BATCH + "cronjobs/yearly")["metadata"]["annotations"])
         self.assertEqual([each["metadata"]["name"] for each in new.api.get(BATCH + "jobs")["items"]], ["pay"])
+
+    @long
+    def test_a_trial_does_not_connect_to_the_agents_of_its_original(self) -> None:
+        destination = self.directory()
+        old = self.site(destination)
+        agent = self.agent(old)
+        self.back_up(old)
+        new = self.spare(old, destination)
+        shell(new, "mk backup restore --site --trial --backup-password-file password")
+        path = f"/api/v1/nodes/{agent.host.name}/proxy/pods"
+        self.assertIn("has not joined this trial", new.start().api.request("GET", path).text)
+        old.api.get(path)
 
     def test_a_pod_waits_if_only_some_of_its_claims_have_survived(self) -> None:
         def days(app: str) -> list[str]:
