@@ -188,7 +188,8 @@ TEMPLATE = """\
 
 [Configuration](configuration.md) lists the flags, and [Commands](commands.md) the commands.
 `kubectl explain` describes mk's own kinds:
-Plan, VolumeOperation, NamespaceRestore and PushedImage. A page for contributors lists [the keys that mk manages](../development/keys.md).
+Plan, VolumeOperation, NamespaceRestore and PushedImage.
+A page for contributors lists [the keys that mk manages](../development/keys.md).
 
 ## Labels and annotations that you can set
 
