@@ -48,7 +48,7 @@ class Site:
     def wait_serving(self) -> None:
         def serves() -> bool:
             [pod] = self.cluster.pods("default", "app=shop")
-            return is_ready(pod) and self.cluster.exec("default", pod["metadata"]["name"], "true").returncode == 0
+            return bool(is_ready(pod) and self.cluster.exec("default", pod["metadata"]["name"], "true").returncode == 0)
         eventually(serves, 120)
 
     def cut_power(self) -> None:

@@ -67,6 +67,10 @@ constexpr const char* kVolumeOperation = R"(
               description: The request, its backup, and the steps that remain.
               type: object
               x-kubernetes-preserve-unknown-fields: true
+              properties:
+                backup: {description: The number of the backup., type: integer}
+                phase: {description: Running or Failed., type: string}
+                message: {description: Why the restore waits or has failed., type: string}
 )";
 
 }  // namespace
