@@ -9,6 +9,7 @@
 #include "mk/api/record.h"
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
+#include "mk/backup/operation_result.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
 #include "operations/adoption.h"
@@ -34,8 +35,8 @@ std::string error_text(const Result<T>& result) {
 }
 
 api::Json job_result(std::vector<Entry> entries, std::int64_t number = 0) {
-  const api::Json summary = Manifest{.entries = std::move(entries)}.summary().to_json();
-  api::JsonObject out{{"items", api::list(summary, "entries")}};
+  const std::vector<api::Json> items = summarize_entries(std::move(entries));
+  api::JsonObject out{{"items", api::record::encode(items)}};
   if (number > 0) out["number"] = number;
   return out;
 }
@@ -211,34 +212,19 @@ Result<void> begin_request(Request& request) {
   return ok();
 }
 
-// The result also has "waiting", with the way out of each operation that has not ended.
-rt::Task<Result<api::Json>> follow_operations(const Run& run, Request& request,
-                                              std::vector<Operation> operations, std::vector<Entry> entries) {
-  request.operations.clear();
-  for (const Operation& each : operations) request.operations.push_back(each.name);
-  for (Operation& operation : operations) {
-    MK_CO_ASSIGN(operation, co_await drive(run, operation, Reach::kEnd));
+// The stall of an earlier attempt is no answer to this request.
+rt::Task<Result<api::Json>> hand_to_controller(const Run& run, Request& request,
+                                               std::vector<Operation> operations, std::vector<Entry> others) {
+  StartedOperations out{.items = summarize_entries(std::move(others))};
+  for (const Operation& each : operations) {
+    out.operations.push_back(each.name);
+    if (!each.status.has_ended()) request.requested.insert(each.uid);
+    volumes::OperationStatus status = each.status;
+    if (std::exchange(status.is_stalled, false))
+      MK_CO_TRY(co_await save_status(run, each, std::move(status)));
   }
-  if (!run.waiting.empty()) std::tie(request.followed, request.entries) = std::tie(operations, entries);
-  std::vector<std::string> waiting;
-  for (const Operation& operation : operations) {
-    const volumes::OperationStatus& status = operation.status;
-    if (operation.spec.is_move() && status.phase != volumes::Phase::kSucceeded) {
-      const char* result = status.phase == volumes::Phase::kFinishing
-                               ? "the volume has moved, and its old directory is deleted later"
-                           : status.is_committed() ? "the move continues later"
-                           : status.has_failed     ? "the volume stays where it was"
-                                                   : "the move was cancelled";
-      co_return Error(Reason::kConflict, status.message).wrap(result);
-    }
-    if (!status.has_ended()) waiting.push_back(way_out(operation));
-    for (const volumes::Item& item : status.items)
-      entries.emplace_back(entry_of(item)).error = error_of(operation, item);
-  }
-  (void)co_await collect_operations(run);  // The next job repeats it.
-  api::Json out = job_result(std::move(entries));
-  if (!waiting.empty()) api::set(out, "waiting", api::texts(waiting));
-  co_return out;
+  request.operations = out.operations;
+  co_return api::record::encode(out);
 }
 
 api::Json plan_result(volumes::Plan plan) {
@@ -264,8 +250,8 @@ rt::Task<Result<api::Json>> restore_node(const Run& run, Status& status, Request
     const auto waiting = std::ranges::find(status.images, entry.node, &Entry::node);
     if (entry.volume.empty()) entry.error = waiting == status.images.end() ? "" : waiting->error;
   }
-  co_return co_await follow_operations(run, request, std::move(missing.operations),
-                                       std::move(missing.entries));
+  co_return co_await hand_to_controller(run, request, std::move(missing.operations),
+                                        std::move(missing.entries));
 }
 
 // A repeated command follows its move. A script that moves a pod's claims one by one finds that the first
@@ -294,15 +280,13 @@ rt::Task<Result<std::vector<Operation>>> earlier_move(const Run& run, volumes::O
 rt::Task<Result<api::Json>> operate_on_volumes(const Run& run, Status& status, Request& request) {
   using enum volumes::OperationType;
   MK_CO_ASSIGN(auto spec, api::record::decode<volumes::OperationSpec>(request.body));
-  const auto move = api::flag(request.body, "mirrored") ? kConvert : kMove;
-  spec.type = request.verb == "restore" ? kRestore : request.verb == "undelete" ? kUndelete : move;
   MK_CO_TRY(co_await settle_holds(run));
   if (spec.type == kRestore && !spec.node.empty())
     co_return co_await restore_node(run, status, request, spec);
   MK_CO_ASSIGN(auto operations, co_await earlier_move(run, spec));
   if (!operations.empty() && !request.is_dry_run) {
     MK_CO_TRY(begin_request(request));
-    co_return co_await follow_operations(run, request, std::move(operations), {});
+    co_return co_await hand_to_controller(run, request, std::move(operations), {});
   }
   MK_CO_ASSIGN(volumes::Plan plan, co_await make_plan(run, spec));
   request.notes = plan.notes;
@@ -324,7 +308,7 @@ rt::Task<Result<api::Json>> operate_on_volumes(const Run& run, Status& status, R
   std::vector<Entry> missing;
   missing.reserve(plan.missing.size());
   for (const volumes::Item& item : plan.missing) missing.push_back(entry_of(item));
-  co_return co_await follow_operations(run, request, std::move(operations), std::move(missing));
+  co_return co_await hand_to_controller(run, request, std::move(operations), std::move(missing));
 }
 
 }  // namespace
@@ -335,16 +319,13 @@ bool is_job_verb(std::string_view verb) {
 }
 
 bool is_volume_verb(std::string_view verb) {
-  return verb == "restore" || verb == "move" || verb == "undelete" || verb == "adopt" ||
-         verb == kRestoreObjectsVerb;
+  return verb == kOperationVerb || verb == "adopt" || verb == kRestoreObjectsVerb;
 }
 
 rt::Task<Result<api::Json>> run_requested_job(const Run& run, Status& status, Request& request) {
-  if (!request.followed.empty())
-    co_return co_await follow_operations(run, request, std::exchange(request.followed, {}), request.entries);
   if (request.verb == kRestoreObjectsVerb) co_return co_await restore_namespace(run, request);
   if (request.verb == "adopt") co_return co_await adopt_directory(run, request);
-  if (is_volume_verb(request.verb)) co_return co_await operate_on_volumes(run, status, request);
+  if (request.verb == kOperationVerb) co_return co_await operate_on_volumes(run, status, request);
   MK_CO_TRY(begin_request(request));
   MK_CO_TRY(check_backups_on(run.server.options));
   if (request.verb == "now") co_return co_await back_up_everywhere(run, status, request);
@@ -368,10 +349,9 @@ rt::Task<Result<api::Json>> run_scheduled_job(const Run& run, Status& status,
   co_return result;
 }
 
-rt::Task<Result<api::Json>> run_pending_jobs(const Run& run, Status& status, Reach reach,
-                                             std::string started) {
+rt::Task<Result<api::Json>> run_pending_jobs(const Run& run, Status& status, Attempt attempt) {
   status.images = co_await continue_images(run);  // first, so that pods find their images
-  const auto continued = co_await continue_operations(run, reach, std::move(started));
+  const auto continued = co_await continue_operations(run, std::move(attempt));
   status.unreached = run.unreached;
   const auto restored = co_await continue_namespace_restores(run);
   MK_CO_TRY(continued);

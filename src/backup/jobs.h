@@ -18,7 +18,6 @@ rt::Task<Result<api::Json>> run_requested_job(const Run& run, Status& status, Re
 rt::Task<Result<api::Json>> run_scheduled_job(const Run& run, Status& status, DestinationStatus& destination);
 
 // Continues the unfinished restores of images, VolumeOperations and NamespaceRestores.
-rt::Task<Result<api::Json>> run_pending_jobs(const Run& run, Status& status, Reach reach,
-                                             std::string started);
+rt::Task<Result<api::Json>> run_pending_jobs(const Run& run, Status& status, Attempt attempt);
 
 }  // namespace mk::backup

@@ -14,8 +14,8 @@ Schedule::Next Schedule::next(const std::vector<Job>& queue, const std::vector<b
   if (first(Job::kOperation) < queue.size()) return {Action::kRequest, first(Job::kOperation)};
   if (has_news || now >= look_at) return {Action::kUnfinished};
   if (now < resume_at) return {Action::kSleep, 0, std::min(look_at, resume_at)};
-  if (pod_waits.empty() && first(Job::kBackup) < queue.size()) return {Action::kRequest, first(Job::kBackup)};
-  for (std::size_t i = 0; pod_waits.empty() && i < due.size(); ++i)
+  if (!keeps_turn() && first(Job::kBackup) < queue.size()) return {Action::kRequest, first(Job::kBackup)};
+  for (std::size_t i = 0; !keeps_turn() && i < due.size(); ++i)
     if (due[i] && now >= backups.at(i).at) return {Action::kScheduledBackup, i};
   return {Action::kSleep, 0, std::min(look_at, now + kLookAgain)};
 }
@@ -24,15 +24,23 @@ bool Schedule::must_yield(const std::vector<Job>& queue, const Unfinished& seen)
   return std::ranges::count(queue, Job::kOperation) > 0 || (seen != Unfinished() && seen != unfinished);
 }
 
+void Schedule::request(std::set<std::string> operations, rt::MonoTime now) {
+  if (!operations.empty()) retry = {now, kPoll};
+  requested.merge(operations);
+  look_at = now;
+}
+
 // An attempt may download much, so it is repeated ever more rarely, or when something has changed.
 bool Schedule::observe(Unfinished seen, rt::MonoTime now) {
   if (seen != unfinished) retry = {now, kPoll};
   unfinished = std::move(seen);
   if (unfinished == Unfinished()) pod_waits.clear();
+  std::erase_if(requested, [this](const std::string& uid) { return !unfinished.operations.contains(uid); });
   return unfinished != Unfinished() && now >= retry.at;
 }
 
 void Schedule::after_attempt(bool has_stopped_pods, rt::MonoTime now) {
+  std::erase_if(requested, [this](const std::string& uid) { return !pod_waits.contains(uid); });
   const rt::Duration longest = has_stopped_pods ? kLookAgain : std::chrono::minutes(30);
   retry.delay = pod_waits.empty() ? std::min(2 * retry.delay, longest) : kPoll;
   retry.at = now + std::max<rt::Duration>(retry.delay, 2 * kPoll);

@@ -39,6 +39,13 @@ struct Schedule {
   bool has_news = false;                      // An operation was created or deleted.
   Unfinished unfinished = {};
   std::map<std::string, int> pod_waits = {};  // as Run::waiting
+  // The uids of the operations that a command has just asked for. They stay while they wait for pods.
+  std::set<std::string> requested = {};
+
+  // Another server lacks the copies of a move and perhaps the destination, so it must not continue an
+  // operation that has not failed here.
+  bool keeps_turn() const { return !pod_waits.empty() || !requested.empty(); }
+  void request(std::set<std::string> operations, rt::MonoTime now);
 
   // `due` says whether each destination should get a backup.
   Next next(const std::vector<Job>& queue, const std::vector<bool>& due, rt::MonoTime now) const;

@@ -91,6 +91,23 @@ TEST_CASE("an operation that waits for its pods holds up backups, but no other o
   CHECK(schedule.next({Job::kBackup}, {}, kStart).action == Action::kRequest);
 }
 
+TEST_CASE("a requested operation is attempted at once and on this server, also after earlier failures") {
+  Schedule schedule = idle_schedule();
+  const Unfinished seen{.operations = {"a"}};
+  CHECK(schedule.observe(seen, kStart));
+  for (int attempt = 0; attempt < 20; ++attempt) schedule.after_attempt(false, kStart);
+  CHECK_FALSE(schedule.keeps_turn());
+  schedule.request({"a", "ended"}, kStart);
+  CHECK(schedule.keeps_turn());
+  CHECK(schedule.next({Job::kBackup}, {true, true}, kStart).action == Action::kUnfinished);
+  CHECK(schedule.observe(seen, kStart));
+  const bool waits_for_pods = GENERATE(false, true);
+  if (waits_for_pods) schedule.pod_waits = {{"a", 10}};
+  schedule.after_attempt(true, kStart);
+  CHECK(schedule.requested == (waits_for_pods ? seen.operations : std::set<std::string>()));
+  CHECK(schedule.keeps_turn() == waits_for_pods);
+}
+
 TEST_CASE("a finding quotes no hook's output, also from a backup of an earlier release") {
   const auto entry = Entry::from_json(api::JsonObject{
       {"repository", "volumes/a"}, {"inconsistency", "the pre hook of pod a/b failed: exit code 3: secret"}});

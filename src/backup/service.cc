@@ -14,6 +14,7 @@
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
 #include "mk/backup/object_report.h"
+#include "mk/backup/operation_result.h"
 #include "mk/base/files.h"
 #include "mk/base/ids.h"
 #include "mk/base/log.h"
@@ -76,12 +77,12 @@ class BackupService : public Service {
     if (call.method == "POST" &&
         (call.rest == "list" || call.rest == "sealed-password" || call.rest == "cancel"))
       co_return add_job({std::move(call.rest), {}}, true);
-    // A server of an earlier release would ignore a field that asks for a dry run, but it refuses this verb.
     if (call.method == "POST" && call.rest.starts_with("plan-") && is_volume_verb(call.rest.substr(5)))
       co_return add_job({call.rest.substr(5), std::move(call.body), true});
     if (call.method == "GET" && call.rest.empty()) co_return co_await summarize();
     if (call.method != "GET" && call.method != "DELETE")
-      co_return Error(Reason::kMethodNotAllowed, "a job is started with POST /mk/v1/backup/VERB");
+      co_return Error(Reason::kMethodNotAllowed,
+                      "the server knows no such job; use the command of the server's own release");
     const auto found = std::ranges::find(jobs_, call.rest, [](const auto& each) { return each->id; });
     if (found == jobs_.end())
       co_return Error(Reason::kNotFound,
@@ -117,12 +118,9 @@ class BackupService : public Service {
   };
 
   std::vector<Schedule::Job> queue() const {
-    const auto waits_for_pods = [this](const Operation& each) {
-      return schedule_.pod_waits.contains(each.uid);
-    };
     std::vector<Schedule::Job> out(jobs_.size());
     for (std::size_t i = 0; i < jobs_.size(); ++i)
-      if (jobs_[i]->waits() && std::ranges::none_of(jobs_[i]->request.followed, waits_for_pods))
+      if (jobs_[i]->waits())
         out[i] = jobs_[i]->is_urgent() ? Schedule::Job::kOperation : Schedule::Job::kBackup;
     return out;
   }
@@ -214,7 +212,9 @@ class BackupService : public Service {
           (job->is_urgent() && job->request.has_begun && job->request.verb != kRestoreObjectsVerb))
         continue;
       job->request.is_withdrawn = true;
-      cancelled.push_back("the job `" + job->request.verb + "`");
+      cancelled.push_back(job->request.verb == kOperationVerb
+                              ? "a move, restore or undelete that had not begun"
+                              : "the job `" + job->request.verb + "`");
       if (job != running_) job->result = Error(Reason::kConflict, kCancelledJob);
     }
     if (is_interruptible_ && !running_) cancelled.emplace_back("the scheduled backup");
@@ -250,6 +250,7 @@ class BackupService : public Service {
     std::optional<Result<api::Json>> result;
     plea_ = Plea::kNone;
     is_interruptible_ = !is_urgent;
+    may_have_turn_ = true;
     run.waited = schedule_.pod_waits;
     auto work =
         rt::store_into(rt::contain("backup", "job", in_turn(run, std::move(job), own_plea_, plea_)), result);
@@ -263,13 +264,14 @@ class BackupService : public Service {
     if (!result && plea_ == Plea::kCancel) result = Error(Reason::kConflict, kCancelledJob);
     // The server that has asked for the turn needs a moment to take it.
     if (!result) schedule_.resume_at = clock().mono() + 3 * kPendingPoll;
-    // Another server lacks the copies of a move and perhaps the destination, so it must not continue an
-    // operation that only waits for its pods.
-    if (run.waiting.empty() && schedule_.pod_waits.empty()) co_await end_turn(run);
-    if (run.waiting.empty()) activity_ = {};
+    activity_ = {};
     status_.save();
     co_await report(run, true);
     co_return result;
+  }
+
+  rt::Task<> release_turn(const Run& run) {
+    if (!schedule_.keeps_turn() && std::exchange(may_have_turn_, false)) co_await end_turn(run);
   }
 
   // Another server may have made the newest backup.
@@ -300,6 +302,7 @@ class BackupService : public Service {
   rt::Task<> back_up_on_schedule(const Run& run, std::size_t index) {
     DestinationStatus& destination = status_.destinations[index];
     const auto result = co_await run_job(run, run_scheduled_job(run, status_, destination), false);
+    co_await release_turn(run);
     schedule_.look_at = clock().mono();  // another server may have left a restore
     if (!result) co_return;
     schedule_.after_backup(index, result->ok() && !status_.has_new_damage(destination), clock().mono());
@@ -342,7 +345,6 @@ class BackupService : public Service {
 
   rt::Task<> continue_unfinished(const Run& run) {
     schedule_.has_news = false;
-    const bool has_kept_turn = !schedule_.pod_waits.empty();
     if (!status_.marks_error.empty()) co_await settle_marks();
     const auto seen = co_await find_unfinished(run);
     const bool is_idle = seen.ok() && *seen == Unfinished();
@@ -354,8 +356,8 @@ class BackupService : public Service {
       run.predecessor = replaced_node_;
       const Reach reach = clock().mono() < patient_until_ ? Reach::kEndPatiently : Reach::kEnd;
       const std::string started = rt::format_time(rt::WallTime(started_.time_since_epoch()));
-      if (const auto done = *co_await run_job(run, run_pending_jobs(run, status_, reach, started), true);
-          !done.ok())
+      const Attempt attempt{reach, started, schedule_.requested};
+      if (const auto done = *co_await run_job(run, run_pending_jobs(run, status_, attempt), true); !done.ok())
         Log("node").warn("cannot continue a volume operation", "error", done.error().message());
       const bool has_stopped_pods = std::ranges::any_of(status_.operations, [](const Operation& each) {
         return each.status.phase > volumes::Phase::kCopying &&
@@ -363,8 +365,10 @@ class BackupService : public Service {
       });
       schedule_.pod_waits = run.waiting;
       schedule_.after_attempt(has_stopped_pods, clock().mono());
+      // The findings must show the result that the command has printed.
+      schedule_.has_news |= schedule_.requested != attempt.requested;
     }
-    if (has_kept_turn && schedule_.pod_waits.empty()) co_await end_turn(run);
+    co_await release_turn(run);
     schedule_.look_at =
         is_idle && status_.marks_error.empty() ? rt::MonoTime::max() : clock().mono() + kPendingPoll;
   }
@@ -374,11 +378,12 @@ class BackupService : public Service {
     own_plea_ = job->is_urgent() ? Plea::kYield : Plea::kNone;
     auto result = co_await run_job(run, run_requested_job(run, status_, job->request),
                                    job->is_urgent() || job->request.verb == "delete");
-    if (run.waiting.empty() || job->request.followed.empty()) job->result = std::move(result);
     schedule_.pod_waits.merge(run.waiting);
+    schedule_.request(std::exchange(job->request.requested, {}), clock().mono());
+    co_await release_turn(run);
+    job->result = std::move(result);
     running_ = nullptr;
     job_ended_.notify_all();
-    schedule_.look_at = clock().mono();
   }
 
   rt::Task<> work() {
@@ -410,7 +415,7 @@ class BackupService : public Service {
   const rt::MonoTime patient_until_ = clock().mono() + kAfterStart;
   Schedule schedule_{std::vector(status_.destinations.size(), Schedule::Retry{patient_until_})};
   std::string replaced_node_;
-  bool is_stopped_ = false, has_tasks_ = false;
+  bool is_stopped_ = false, has_tasks_ = false, may_have_turn_ = false;
   std::deque<std::shared_ptr<Job>> jobs_;
   std::shared_ptr<Job> running_;
   bool is_interruptible_ = false;                     // the running job

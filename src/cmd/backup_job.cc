@@ -8,6 +8,7 @@
 
 #include "admin.h"
 #include "backup_stream.h"
+#include "mk/backup/operation_result.h"
 #include "mk/base/strings.h"
 #include "mk/base/terminal_text.h"
 #include "mk/volumes/operation.h"
@@ -18,26 +19,39 @@ namespace {
 
 volatile std::sig_atomic_t job_signal = 0;
 
-// Says what the server does after the signal, which then ends the process as usual.
-void leave_job(const KubeconfigChoice& kubeconfig, const std::string& path) {
-  const api::Json answer = ask_server(kubeconfig, Question{"DELETE", path, "", 5}).value_or(api::Json());
-  const std::string operations = terminal_text(join(api::strings(answer, "operations"), " "));
-  if (api::flag(answer, "withdrawn"))
-    fmt::print(stderr, "The request was withdrawn before it began, so nothing was changed.\n");
-  else if (api::flag(answer, "finished"))
-    fmt::print(stderr, "The server has already carried out the request.\n");
-  else if (operations.empty())
-    fmt::print(stderr,
-               "The job continues on the server. `mk backup cancel` stops a backup or a check, and names the "
-               "moves and restores.\n");
-  else
-    fmt::print(stderr, "The operation continues on the server. To cancel it, run: {}\n",
-               mk::volumes::cancel_command(operations));
+void end_by_signal() {
   std::signal(job_signal, SIG_DFL);
   std::raise(job_signal);
 }
 
+// Says what the server does after the signal, which then ends the process as usual.
+void leave_job(const KubeconfigChoice& kubeconfig, const std::string& verb, const std::string& path) {
+  const api::Json answer = ask_server(kubeconfig, Question{"DELETE", path, "", 5}).value_or(api::Json());
+  const auto operations = api::strings(answer, "operations");
+  if (!operations.empty() && (verb == backup::kOperationVerb || !api::flag(answer, "finished")))
+    leave_operations(operations);
+  if (api::flag(answer, "withdrawn"))
+    fmt::print(stderr, "The request was withdrawn before it began, so nothing was changed.\n");
+  else if (api::flag(answer, "finished"))
+    fmt::print(stderr, "The server has already carried out the request.\n");
+  else
+    fmt::print(stderr,
+               "The job continues on the server. `mk backup cancel` stops a backup or a check, and names the "
+               "moves and restores.\n");
+  end_by_signal();
+}
+
 }  // namespace
+
+bool is_interrupted() {
+  return job_signal != 0;
+}
+
+void leave_operations(const std::vector<std::string>& names) {
+  fmt::print(stderr, "The operation continues on the server. To cancel it, run: {}\n",
+             mk::volumes::cancel_command(terminal_text(join(names, " "))));
+  end_by_signal();
+}
 
 Result<api::Json> run_backup_job(const KubeconfigChoice& kubeconfig, const std::string& verb,
                                  const api::JsonObject& request) {
@@ -53,7 +67,7 @@ Result<api::Json> run_backup_job(const KubeconfigChoice& kubeconfig, const std::
     const auto notes = answer.ok() ? api::strings(*answer, "notes") : std::vector<std::string>();
     if (job_signal != 0 || shown < notes.size()) progress.reset();
     for (; shown < notes.size(); ++shown) fmt::print(stderr, "note: {}\n", one_line(notes[shown]));
-    if (job_signal != 0) leave_job(kubeconfig, question.path);
+    if (job_signal != 0) leave_job(kubeconfig, verb, question.path);
     if (!answer.ok()) return answer.error();
     if (const auto error = api::str(*answer, "error"); !error.empty())
       return Error(Reason::kInternalError, one_line(error));

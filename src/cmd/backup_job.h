@@ -1,6 +1,7 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "kubeconfig_choice.h"
 #include "mk/api/json.h"
@@ -12,6 +13,11 @@ namespace mk::cmd {
 // meanwhile. The job continues if this process ends.
 Result<api::Json> run_backup_job(const KubeconfigChoice& kubeconfig, const std::string& verb,
                                  const api::JsonObject& request);
+
+// Whether Ctrl-C was pressed since a job was started.
+bool is_interrupted();
+// Says how to cancel these VolumeOperations, and ends the process by that signal.
+void leave_operations(const std::vector<std::string>& names);
 
 // "NAMESPACE/NAME", or a name in the namespace default.
 api::Key claim_key(const std::string& text);

@@ -7,7 +7,9 @@
 #include "backup_stream.h"
 #include "json_output.h"
 #include "mk/api/record.h"
+#include "mk/backup/operation_result.h"
 #include "mk/base/terminal_text.h"
+#include "operation_watch.h"
 
 namespace mk::cmd {
 namespace {
@@ -58,7 +60,6 @@ void print_lost_files(const api::Json& item) {
   if (count > std::ssize(names)) fmt::print("  and {} more\n", count - std::ssize(names));
 }
 
-// A server of v1.37.3+mk.3 lists no items.
 void print_moved(const api::Json& result, const mk::volumes::OperationSpec& spec) {
   fmt::print("claim {}/{} is now {}on node {}\n", spec.ns, spec.claim,
              spec.type == OperationType::kConvert ? "mirrored, with its first replica " : "", spec.node);
@@ -67,15 +68,25 @@ void print_moved(const api::Json& result, const mk::volumes::OperationSpec& spec
       fmt::print("{} has moved with it, because they share a pod\n", subject_of_item(item));
 }
 
+Result<api::Json> carry_out(const KubeconfigChoice& kubeconfig, const mk::volumes::OperationSpec& spec,
+                            bool is_dry_run) {
+  const std::string verb = std::string(is_dry_run ? "plan-" : "") + backup::kOperationVerb;
+  const auto answer = run_backup_job(kubeconfig, verb, api::record::encode(spec).get_object());
+  if (!answer.ok()) return explain_unknown_verb(answer.error());
+  if (is_dry_run) return answer;
+  MK_ASSIGN(const auto started, api::record::decode<backup::StartedOperations>(*answer));
+  MK_ASSIGN(const auto operations, watch_operations(kubeconfig, started.operations));
+  auto out = backup::result_of_operations(started, operations);
+  if (!out.ok()) return Error(out.error().reason(), one_line(out.error().message()));
+  return out;
+}
+
 }  // namespace
 
 int run_volume_operation(const KubeconfigChoice& kubeconfig, const mk::volumes::OperationSpec& spec,
                          bool is_dry_run, bool is_json) {
   const bool is_restore = spec.type == OperationType::kRestore;
-  const std::string verb = spec.is_move() ? "move" : is_restore ? "restore" : "undelete";
-  api::JsonObject request = api::record::encode(spec).get_object();
-  request["mirrored"] = spec.type == OperationType::kConvert;
-  const auto result = run_backup_job(kubeconfig, is_dry_run ? "plan-" + verb : verb, request);
+  const auto result = carry_out(kubeconfig, spec, is_dry_run);
   if (!result.ok()) return fail(is_restore ? "backup" : "volume", result.error());
   if (is_dry_run || spec.is_move()) {
     is_json ? print_json(*result) : is_dry_run ? print_plan(*result, spec) : print_moved(*result, spec);

@@ -46,6 +46,7 @@ Result<Operation> read_operation(const api::Object& object) {
       .name = std::string(object.name()), .uid = std::string(object.uid()), .is_deleted = object.deleting()};
   MK_ASSIGN(out.spec, api::record::decode<OperationSpec>(api::object(object.json(), "spec")));
   MK_ASSIGN(out.status, api::record::decode<OperationStatus>(api::object(object.json(), "status")));
+  out.progress = api::str(object.json(), "status.progress");
   return out;
 }
 

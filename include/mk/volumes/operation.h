@@ -20,7 +20,6 @@ constexpr std::array<std::string_view, 4> names_of(OperationType /*type*/) {
   return {"Move", "Convert", "Restore", "Undelete"};
 }
 
-// The requests of /mk/v1/backup have the same fields.
 struct OperationSpec {
   OperationType type = OperationType::kMove;
   std::string ns = {}, claim = {};  // Without a claim, a restore or an undelete takes the whole namespace.
@@ -143,6 +142,8 @@ struct OperationStatus {
       {};  // the id of the cluster that has planned it, which a restore of the store changes
   std::vector<std::string> notes = {};
   std::vector<Item> items = {};
+  bool is_stalled =
+      false;  // An attempt has failed, and no step has succeeded since. The server keeps trying.
 
   // A volume may have been switched, so the operation can no longer be cancelled.
   bool is_committed() const { return phase == Phase::kSwitching || phase == Phase::kFinishing; }
@@ -153,6 +154,7 @@ struct OperationStatus {
     field("phase", &OperationStatus::phase);
     field("message", &OperationStatus::message);
     field("failed", &OperationStatus::has_failed);
+    field("stalled", &OperationStatus::is_stalled);
     field("cluster", &OperationStatus::cluster);
     field("notes", &OperationStatus::notes);
     field("volumes", &OperationStatus::items);
@@ -164,6 +166,7 @@ struct Operation {
   OperationSpec spec = {};
   OperationStatus status = {};
   bool is_deleted = false;
+  std::string progress = {};
 };
 
 // kInvalid: a newer release has written the object.

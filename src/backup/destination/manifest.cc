@@ -100,6 +100,11 @@ Manifest Manifest::summary() const {
   return out;
 }
 
+std::vector<api::Json> summarize_entries(std::vector<Entry> entries) {
+  const api::Json all = encode_with_causes(Manifest{.entries = std::move(entries)}.summary().entries);
+  return {all.as_array().begin(), all.as_array().end()};
+}
+
 std::vector<const Entry*> Manifest::copies() const {
   std::vector<const Entry*> out;
   for (const auto* list : {&entries, &deleted})

@@ -119,4 +119,7 @@ std::size_t epoch_of(const std::string& repository);
 // The repository itself, or the first generation of `epoch` if that is later.
 std::string in_epoch(const std::string& repository, std::size_t epoch);
 
+// The entries as a command gets them, without their objects.
+std::vector<api::Json> summarize_entries(std::vector<Entry> entries);
+
 }  // namespace mk::backup

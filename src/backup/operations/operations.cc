@@ -79,7 +79,7 @@ rt::Task<> watch_step(const Run& run, Situation begun) {
     const auto now = co_await observe_operation(run, begun.operation);
     if (now.ok() && now->step != begun.step) co_return;
     const Activity activity = run.activity;
-    if (second % 5 != 0) continue;
+    if (second != 2 && second % 5 != 0) continue;
     const std::string share =
         activity.total >= 100 ? fmt::format(": {}%", activity.done / (activity.total / 100)) : "";
     (void)co_await save_status(run, begun.operation, begun.operation.status, activity.text + share);
@@ -121,17 +121,30 @@ rt::Task<Result<void>> remove_repositories(const Run& run, std::string operation
 }
 
 // A job without items makes a node delete the downloads that are no longer needed.
-rt::Task<Result<void>> clean_up_after(const Run& run, Operation operation) {
-  Log("node").info("a volume operation has ended", "name", operation.name, "succeeded",
-                   operation.status.phase == Phase::kSucceeded, "message", operation.status.message);
+rt::Task<> clean_up_after(const Run& run, Operation operation) {
   std::set<std::string> nodes;
-  for (const volumes::Item& item : operation.status.items) {
-    if (!item.skipped.empty())
-      Log("node").warn("a restore has skipped a volume", "of", item.subject(), "why", item.skipped);
+  for (const volumes::Item& item : operation.status.items)
     if (item.has_source() && nodes.insert(item.node).second)
       co_await run.on_node(item.node, {restic::NodeJob::Action::kDiscard}, {}, move_destination(run));
-  }
-  co_return co_await remove_repositories(run, operation.uid);
+  (void)co_await remove_repositories(run, operation.uid);  // continue_operations() repeats it.
+}
+
+void log_end(const Operation& operation) {
+  Log("node").info("a volume operation has ended", "name", operation.name, "succeeded",
+                   operation.status.phase == Phase::kSucceeded, "message", operation.status.message);
+  for (const volumes::Item& item : operation.status.items)
+    if (!item.skipped.empty())
+      Log("node").warn("a restore has skipped a volume", "of", item.subject(), "why", item.skipped);
+}
+
+// The command that watches the operation must learn of an error that belongs to no step.
+rt::Task<> report_stall(const Run& run, Operation known, std::string error) {
+  const auto found = co_await find_operation(run, known.name, known.uid);
+  if (!found.ok() || !*found || (*found)->status.has_ended()) co_return;
+  volumes::OperationStatus status = (*found)->status;
+  status.is_stalled = true;
+  if (status.message.empty()) status.message = std::move(error);
+  (void)co_await save_status(run, **found, std::move(status));
 }
 
 // A restored store may hold a request that was carried out long ago.
@@ -183,6 +196,7 @@ void add_released(const Run& run, const api::Object& volume, std::map<std::strin
 }  // namespace
 
 rt::Task<Result<Operation>> drive(const Run& run, Operation operation, Reach reach) {
+  bool is_cleaned_up = reach < Reach::kEnd;
   for (int conflicts = 0; !operation.status.has_ended();) {
     MK_CO_ASSIGN(const Situation now, co_await observe_operation(run, operation));
     operation = now.operation;
@@ -194,24 +208,28 @@ rt::Task<Result<Operation>> drive(const Run& run, Operation operation, Reach rea
         !done.ok() && (done.error().is(Reason::kConflict) ||
                        (conflicts == 0 && now.volume && api::mirror::record_of(now.volume)));
     if (may_be_outdated && ++conflicts < kConflictsMax) continue;
-    const volumes::OperationStatus next =
+    volumes::OperationStatus next =
         done.ok() ? volumes::after_success(operation, now.step, run.server.files.cluster_id)
                   : volumes::after_failure(operation, now.step, done.error().message(),
                                            reach == Reach::kEndPatiently);
+    const volumes::OperationStatus& before = now.operation.status;
+    const bool must_wait = !done.ok() && next.phase == before.phase &&
+                           next.items[now.step.item].stage == before.items[now.step.item].stage;
+    next.is_stalled = must_wait && (reach == Reach::kEnd || before.is_stalled);
+    // A command returns as soon as it sees the end.
+    if (next.has_ended() && !std::exchange(is_cleaned_up, true)) co_await clean_up_after(run, operation);
     // The repositories may have filled the disk of the store.
     if (!done.ok() && next.has_failed) MK_CO_TRY(co_await remove_repositories(run, operation.uid));
     const auto saved = co_await save_status(run, now.operation, next);
     if (!saved.ok() && saved.error().is(Reason::kConflict) && ++conflicts < kConflictsMax) continue;
     MK_CO_TRY(saved);
     operation.status = next;
-    const volumes::OperationStatus& before = now.operation.status;
-    if (!done.ok() && next.phase == before.phase &&
-        next.items[now.step.item].stage == before.items[now.step.item].stage)
-      break;
+    if (must_wait) break;
     conflicts = 0;
   }
-  if (operation.status.has_ended() && reach >= Reach::kEnd)
-    MK_CO_TRY(co_await clean_up_after(run, operation));
+  if (!operation.status.has_ended()) co_return operation;
+  if (!is_cleaned_up) co_await clean_up_after(run, operation);
+  if (reach >= Reach::kEnd) log_end(operation);
   co_return operation;
 }
 
@@ -237,50 +255,34 @@ rt::Task<Result<void>> settle_holds(const Run& run) {
   co_return ok();
 }
 
-rt::Task<Result<void>> continue_operations(const Run& run, Reach reach, std::string started) {
+rt::Task<Result<void>> continue_operations(const Run& run, Attempt attempt) {
   MK_CO_TRY(co_await collect_operations(run));
   MK_CO_TRY(co_await settle_holds(run));
-  MK_CO_ASSIGN(const auto operations, co_await unfinished_operations(run));
+  MK_CO_ASSIGN(auto operations, co_await unfinished_operations(run));
+  const auto is_requested = [&attempt](const Operation& each) {
+    return attempt.requested.contains(each.uid);
+  };
+  std::ranges::stable_partition(operations, is_requested);
   for (const std::string& uid : names_in(moves_directory(run.server.options)))
     if (std::ranges::count(operations, uid, &Operation::uid) == 0)
       MK_CO_TRY(co_await remove_repositories(run, uid));
   Result<void> out;
   for (const Operation& operation : operations) {
     const bool is_new = operation.status.items.empty();
-    if (const auto planned = is_new ? co_await plan_request(run, operation, started) : ok(); !planned.ok())
+    if (const auto planned = is_new ? co_await plan_request(run, operation, attempt.started) : ok();
+        !planned.ok())
       out = planned;
     // The error of a server that has the destination says more.
     const bool cannot_help = operation.spec.type == OperationType::kRestore &&
                              !operation.status.message.empty() && !volumes::ends_at_failure(operation) &&
                              run.server.options.backup_destinations.empty();
-    const auto driven = co_await drive(run, operation,
-                                       cannot_help ? Reach::kApi
-                                       : is_new    ? Reach::kEnd
-                                                   : reach);
-    if (!driven.ok()) out = driven.error();
+    const Reach reach = is_new || is_requested(operation) ? Reach::kEnd : attempt.reach;
+    const auto driven = co_await drive(run, operation, cannot_help ? Reach::kApi : reach);
+    if (driven.ok()) continue;
+    out = driven.error();
+    if (!is_new && reach == Reach::kEnd) co_await report_stall(run, operation, out.error().message());
   }
   co_return out;
-}
-
-std::string error_of(const Operation& operation, const volumes::Item& item) {
-  const volumes::OperationStatus& status = operation.status;
-  if (status.phase == Phase::kCancelled) return "the operation was cancelled, because " + status.message;
-  if (status.phase == Phase::kFailed && status.has_failed && item.mode == HoldMode::kReplace)
-    return status.message + ". The operation has ended, and the claim keeps its present data";
-  if (!item.error.empty() || status.phase == Phase::kSucceeded) return item.error;
-  if (status.phase == Phase::kSwitching && item.stage == volumes::Stage::kSwitched)
-    return "it has the new data, and its pods wait for " + status.message;
-  return status.has_ended() || status.message.empty() ? status.message
-                                                      : "it waits for the restore of " + status.message;
-}
-
-std::string way_out(const Operation& operation) {
-  if (operation.status.phase != Phase::kSwitching)
-    return "To give up, run: " + volumes::cancel_command(operation.name);
-  return fmt::format(
-      "The operation {} has begun to exchange its volumes, so it cannot be cancelled; see "
-      "docs/recovery.md#an-operation-cannot-finish",
-      operation.name);
 }
 
 }  // namespace mk::backup

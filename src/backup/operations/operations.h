@@ -1,6 +1,7 @@
 #pragma once
 
 #include "operations/operation_store.h"
+#include "operations/outcome.h"
 
 // Runs VolumeOperations by the decisions of mk/volumes/decision.h.
 namespace mk::backup {
@@ -18,13 +19,15 @@ rt::Task<Result<Operation>> drive(const Run& run, Operation operation, Reach rea
 // Creates operations for the volumes that v1.37.3+mk.3 has marked, and releases the volumes whose operation
 // has disappeared.
 rt::Task<Result<void>> settle_holds(const Run& run);
-// Also plans the operations that users have created, and drives all. `started` is the time of this server's
-// start.
-rt::Task<Result<void>> continue_operations(const Run& run, Reach reach, std::string started);
 
-// Why the item of an operation that has not succeeded is not done.
-std::string error_of(const Operation& operation, const volumes::Item& item);
-// How an administrator ends an operation that waits.
-std::string way_out(const Operation& operation);
+struct Attempt {
+  Reach reach;
+  std::string started;              // the time of this server's start
+  std::set<std::string> requested;  // as Schedule::requested
+};
+
+// The controller. It also plans the operations that users have created, and drives all, the requested ones
+// first.
+rt::Task<Result<void>> continue_operations(const Run& run, Attempt attempt);
 
 }  // namespace mk::backup

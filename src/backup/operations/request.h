@@ -1,5 +1,6 @@
 #pragma once
 
+#include <set>
 #include <string>
 #include <vector>
 
@@ -9,15 +10,13 @@ namespace mk::backup {
 
 // mk's commands build the request.
 struct Request {
-  std::string verb;  // now, check, delete, accept-loss, restore, move, undelete or adopt
+  std::string verb;  // now, check, delete, accept-loss, operation, adopt or restore-objects
   api::Json body;
   bool is_dry_run = false;
   // A request can be withdrawn until it begins to create its VolumeOperations.
   bool is_withdrawn = false, has_begun = false;
   std::vector<std::string> operations = {}, notes = {};
-  // While an operation waits for pods, the job has no result, and continues with these in a later turn.
-  std::vector<Operation> followed = {};
-  std::vector<Entry> entries = {};
+  std::set<std::string> requested = {};  // the uids of the operations that the controller is to drive at once
 };
 
 }  // namespace mk::backup

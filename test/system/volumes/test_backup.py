@@ -276,7 +276,7 @@ class Access(BackupCase):
         for credentials, status in ((node, 403), (node.nobody(), 401)):
             kubelet = Client(cluster.host.address, 10250, credentials)
             self.assertEqual(kubelet.request("POST", "/mk-volumes", headers=upgrade).status, status)
-            self.assertIn(cluster.client(credentials).request("POST", "/mk/v1/backup/restore", {}).status, (status, 403))
+            self.assertIn(cluster.client(credentials).request("POST", "/mk/v1/backup/operation", {}).status, (status, 403))
         self.assertEqual(Client(cluster.host.address, 10250, cluster.credentials()).request("GET", "/mk-volumes").status, 404)
 
         # The bandwidth limit keeps the agent's job running.

@@ -59,15 +59,18 @@ class Move(BackupCase):
         eventually(lambda: self.assertEqual(cluster.doctor(), []) or True)
 
     @long
-    def test_a_move_continues_after_its_server_is_killed(self):
+    def test_a_move_and_its_command_continue_after_the_server_is_killed(self):
         cluster = self.cluster
-        cluster.host.start(cluster.host.folder + "/move.log", cluster.mk, "volume", "move", "app", self.other.host.name,
-                           "--data-dir", cluster.data)
+        output = pathlib.Path(cluster.host.folder, "move.log")
+        command = cluster.host.start(str(output), cluster.mk, "volume", "move", "app", self.other.host.name,
+                                     "--data-dir", cluster.data)
         with open(self.source / "log", encoding="ascii") as log:
             eventually(lambda: "mk.io/restore" in self.volume(cluster, "app")["metadata"]["annotations"], 120)
             cluster.kill()
             cluster.start()
-            eventually(lambda: not os.listdir(f"{cluster.data}/server/backup/moves"), 120)
+            self.assertEqual(command.wait(240), 0, output.read_text())
+            self.assertIn(f"claim default/app is now on node {self.other.host.name}", output.read_text())
+            self.assertEqual(os.listdir(f"{cluster.data}/server/backup/moves"), [])
             self.check_on(self.other, len(log.readlines()))
 
 

@@ -85,8 +85,8 @@ class Undelete(DatabaseCase):
         cluster.mk_kubectl("create", "clusterrolebinding", "tenant", "--clusterrole=admin", "--serviceaccount=default:default")
         tenant = node.nobody().with_token(cluster.mk_kubectl("create", "token", "default").stdout.strip())
         for credentials in (node, tenant):
-            for method, path in (("GET", OPERATIONS), ("POST", OPERATIONS), ("POST", "/mk/v1/backup/undelete"),
-                                 ("POST", "/mk/v1/backup/plan-undelete"), ("DELETE", "/mk/v1/backup/id")):
+            for method, path in (("GET", OPERATIONS), ("POST", OPERATIONS), ("POST", "/mk/v1/backup/operation"),
+                                 ("POST", "/mk/v1/backup/plan-operation"), ("DELETE", "/mk/v1/backup/id")):
                 self.assertEqual(cluster.client(credentials).request(method, path, {} if method == "POST" else None).status, 403)
 
     def test_a_claim_that_is_deleted_without_its_disk_goes_to_no_successor(self):

@@ -3,6 +3,7 @@
 import { ask, get } from './api';
 
 const BACKUP = '/mk/v1/backup';
+export const OPERATIONS = '/apis/storage.mk.io/v1/volumeoperations';
 
 /** A volume in the result of a job, or in its plan. */
 export interface JobItem {
@@ -22,7 +23,7 @@ export interface JobResult {
   notes?: string[];
   number?: number;
   error?: string;
-  waiting?: string[];
+  operations?: string[];
   omitted?: { kind: string; namespace?: string; claim?: string; reason: string }[];
   destinations?: JobResult[];
 }
@@ -64,6 +65,32 @@ export async function runJob(verb: string, request: object, show: (activity: str
     if (finished) return { ...result, notes: [...new Set([...notes, ...(result?.notes ?? [])])] };
     show(activity ?? '');
   }
+}
+
+interface OperationStatus {
+  phase: string;
+  stalled?: boolean;
+  message?: string;
+  volumes?: JobItem[];
+}
+
+async function lastStatus(name: string): Promise<OperationStatus> {
+  for (;;) {
+    const { status } = await get<{ status: OperationStatus }>(`${OPERATIONS}/${name}`);
+    if (status.stalled || ['Succeeded', 'Failed', 'Cancelled'].includes(status.phase)) return status;
+    await new Promise((resume) => setTimeout(resume, 500));
+  }
+}
+
+/** Starts a restore or an undelete, and returns when each of its VolumeOperations has ended or stalled. */
+export async function runOperation(spec: object): Promise<JobResult> {
+  const started = await runJob('operation', spec, () => undefined);
+  const ends = await Promise.all((started.operations ?? []).map(lastStatus));
+  const errors = ends
+    .filter(({ phase }) => phase !== 'Succeeded')
+    .map(({ phase, stalled, message }) => `${stalled ? 'The server keeps trying' : phase}: ${message}`);
+  const done = ends.flatMap(({ phase, volumes = [] }) => (phase === 'Succeeded' ? volumes : []));
+  return { ...started, items: [...(started.items ?? []), ...done], error: errors.join(' ') };
 }
 
 export async function claimHistory(namespace: string, claim: string): Promise<ClaimCopy[]> {

@@ -5,10 +5,10 @@ import { useState } from 'preact/hooks';
 import { ask, mayChange } from './api';
 import { ago, items, Table } from './facts';
 import { objects, type Thing, useObjects } from './feed';
+import { OPERATIONS } from './jobs';
 import { Action, Dialog, Section, State, Unavailable } from './parts';
 import { use } from './store';
 
-const OPERATIONS = '/apis/storage.mk.io/v1/volumeoperations';
 const CANCELLABLE = ['Pending', 'Copying', 'Stopping', 'Verifying'];
 
 function Cancel({ name, uid }: { name: string; uid: string }): JSX.Element {

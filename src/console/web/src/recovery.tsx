@@ -5,7 +5,7 @@ import { useState } from 'preact/hooks';
 import { get, mayChange, Refusal } from './api';
 import { ago, items, link, Table } from './facts';
 import type { Thing } from './feed';
-import { claimHistory, type JobItem, type JobResult, runJob } from './jobs';
+import { claimHistory, type JobItem, type JobResult, runJob, runOperation } from './jobs';
 import { Action, Dialog, Problem, Section, State, Unavailable } from './parts';
 import { inParallel, usePolled } from './poll';
 import { use } from './store';
@@ -31,7 +31,7 @@ function shortcomings(result: JobResult): string[] {
     .filter(({ kind }) => kind === 'NotIncluded')
     .map((each) => `${subjectOf(each)} is not saved: ${each.reason}`);
   const others = (result.destinations ?? []).flatMap(shortcomings);
-  return [...new Set([...(result.error ? [result.error] : []), ...ofItems, ...omitted, ...(result.waiting ?? []), ...others])];
+  return [...new Set([...(result.error ? [result.error] : []), ...ofItems, ...omitted, ...others])];
 }
 
 function Outcome({ result, success }: { result: JobResult; success: string }): JSX.Element {
@@ -73,7 +73,7 @@ export function BackUpNow({ done }: { done?: () => void }): JSX.Element | null {
 
 interface ReturnProps {
   title: string;
-  verb: 'restore' | 'undelete';
+  type: 'Restore' | 'Undelete';
   request: object;
   namespace: string;
   suggestedName: string;
@@ -81,11 +81,12 @@ interface ReturnProps {
 }
 
 /** The request never asks to replace data, so the server refuses a name that a claim has. */
-function ReturnDialog({ title, verb, request, namespace, suggestedName, close }: ReturnProps): JSX.Element {
+function ReturnDialog({ title, type, request, namespace, suggestedName, close }: ReturnProps): JSX.Element {
   const [name, setName] = useState(suggestedName);
   const [plan, setPlan] = useState<JobResult>();
   const [result, setResult] = useState<JobResult>();
-  const start = (what: string) => runJob(what, { ...request, toClaim: name }, () => undefined);
+  const spec = { ...request, type, toClaim: name };
+  const dryRun = () => runJob('plan-operation', spec, () => undefined).then(setPlan);
   const rename = (event: Event) => {
     setName((event.target as HTMLInputElement).value);
     setPlan(undefined);
@@ -105,8 +106,8 @@ function ReturnDialog({ title, verb, request, namespace, suggestedName, close }:
       {result ? <Outcome result={result} success="The data is back." /> : null}
       <div class="actions">
         {result ? link('v1', 'PersistentVolumeClaim', name, namespace, `Open ${name}`) : null}
-        {result || plan ? null : <Action text="Dry run" disabled={!name} run={() => start(`plan-${verb}`).then(setPlan)} />}
-        {plan && !result ? <Action text="Create the claim" tone="primary" run={() => start(verb).then(setResult)} /> : null}
+        {result || plan ? null : <Action text="Dry run" disabled={!name} run={dryRun} />}
+        {plan && !result ? <Action text="Create the claim" tone="primary" run={() => runOperation(spec).then(setResult)} /> : null}
         <button type="button" onClick={close}>
           Close
         </button>
@@ -144,7 +145,7 @@ export function ClaimBackups({ namespace, claim, newest }: { namespace: string; 
           key={number}
           text="Restore"
           title={`Restore backup ${number} beside ${claim}`}
-          verb="restore"
+          type="Restore"
           request={{ namespace, claim, number }}
           namespace={namespace}
           suggestedName={`${claim}-backup-${number}`}
@@ -215,7 +216,7 @@ export function DeletedVolumes(): JSX.Element {
       {chosen ? (
         <ReturnDialog
           title={`Undelete ${chosen.namespace}/${chosen.claim}`}
-          verb="undelete"
+          type="Undelete"
           request={{ trashEntry: chosen.id }}
           namespace={String(chosen.namespace)}
           suggestedName={String(chosen.claim)}
