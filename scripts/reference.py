@@ -46,7 +46,6 @@ MANAGED_KEYS = {
     "mk.io/backup-request": ("Lease annotation", "another server asks the holder to interrupt its backup, or to cancel it"),
     "mk.io/certificate-expiry": ("`extra` of a SubjectAccessReview", "identifies a certificate, to detect a removed node"),
     "mk.io/exclusive-cpus": ("runtime annotation of a container", "its exclusive CPUs"),
-    "mk.io/keep": ("annotation in an OCI index", "`false` lets the node garbage-collect the imported image"),
     "mk.io/former-pod-networks": ("Node annotation", "the pod ranges that the machine had before; it gets those that are free"),
     "mk.io/kubeconfig": ("label of a Secret, a service account and a binding", "their [credential](../remote-access.md)"),
     "mk.io/local-names": ("annotation of the gateway's EndpointSlices", "each host that ends in `.local`, with its Service"),

@@ -35,11 +35,6 @@ std::int64_t signed_varint(std::string_view bytes) {
 
 Result<void> read_image(const Bolt& file, std::string_view bucket, K3sImage& out) {
   return file.each_in(bucket, [&](std::string_view key, std::string_view value, bool) {
-    if (key == "labels")
-      return file.each_in(value, [&out](std::string_view label, std::string_view, bool) {
-        out.pinned |= label == "io.cri-containerd.pinned";
-        return ok();
-      });
     if (key != "target") return ok();
     return file.each_in(value, [&out](std::string_view field, std::string_view text, bool) {
       if (field == "digest") out.digest = text;
@@ -64,7 +59,8 @@ std::vector<K3sImage> k3s_images(const std::string& k3s_data_dir) {
                                    K3sImage image;
                                    image.name = name;
                                    MK_TRY(read_image(bolt, bucket, image));
-                                   // A pull by tag also records NAME@DIGEST, which sorts behind NAME:TAG.
+                                   // A pull by tag, and k3s' import of an archive, also record NAME@DIGEST,
+                                   // which sorts behind NAME:TAG.
                                    const auto at = name.find('@');
                                    const auto has_tag = [&](const K3sImage& other) {
                                      return other.digest == image.digest &&
@@ -85,9 +81,6 @@ Result<void> show_as_layout(const K3sImage& image, const std::string& k3s_data_d
                             const std::string& folder) {
   MK_TRY(make_dirs(folder, 0700));
   api::JsonObject annotations{{"io.containerd.image.name", api::text(image.name)}};
-  // Only a pull records a digest, so an image without one may be in no registry.
-  const bool was_pulled = !image.alias.empty() || image.name.find('@') != std::string::npos;
-  if (was_pulled && !image.pinned) annotations["mk.io/keep"] = "false";
   api::JsonObject entry{{"mediaType", api::text(image.media_type)},
                         {"digest", api::text(image.digest)},
                         {"size", image.size},

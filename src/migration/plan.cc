@@ -202,7 +202,7 @@ Result<void> plan_joining(MigrationPlan& plan) {
 }
 
 // The objects exist as a snapshot, a database and its journal. Unpacked images take up to three times their
-// size, and 15 % of the disk must stay free, or the kubelet would collect them again and then evict pods.
+// size, and 15 % of the disk must stay free, so that no pod is evicted.
 void plan_disk_space(MigrationPlan& plan) {
   plan.bytes_needed = size_of_copies(plan.to_do) + (16 << 20);
   for (const auto& change : plan.cluster.changes)
@@ -215,8 +215,9 @@ void plan_disk_space(MigrationPlan& plan) {
   const auto reserve = std::max(std::uint64_t{1} << 30, static_cast<std::uint64_t>(disk.size) / 100 * 15);
   if (plan.bytes_free > plan.bytes_needed + plan.bytes_for_images + reserve) return;
   plan.images.clear();
-  plan.cluster.remarks.notes.push_back("the disk has no room for the images and a reserve of " +
-                                       in_mebibytes(reserve) + ": they are pulled again");
+  plan.cluster.remarks.losses.push_back(
+      "the images that no registry has, because the disk has no room for k3s' images and a reserve of " +
+      in_mebibytes(reserve) + "; the others are pulled again");
 }
 
 // The migration takes over the files in /etc/rancher/k3s, and copies the directories that mk honours.

@@ -196,7 +196,7 @@ Result<void> add_layout_images(ImageJob& job, const Archive& archive, const std:
       for (const auto& each : source.texts) image.digests.push_back(sha256_digest(each));
     }
     ImportedImage& image = images[installed[entry.digest]];
-    image.stored.info.pinned = image.stored.info.pinned || entry.keep;
+    image.stored.info.pinned = true;
     if (!name.empty() || !entry.name.empty()) MK_TRY(add_name(image, name.empty() ? entry.name : name));
   }
   return ok();

@@ -39,8 +39,6 @@ Result<Descriptor> parse_descriptor(const api::Json& json) {
     for (const char* key : {"io.containerd.image.name", "org.opencontainers.image.ref.name"})
       if (const auto* name = api::member(*annotations, key); name && name->is_string() && out.name.empty())
         out.name = std::string(name->get_string());
-  const auto* const keep = api::object(json, "annotations").if_contains("mk.io/keep");
-  out.keep = keep == nullptr || *keep != "false";
   return out;
 }
 

@@ -23,7 +23,6 @@ struct Descriptor {
   std::int64_t size = 0;
   Platform platform;  // in an index
   std::string name;   // an index' annotation, if any
-  bool keep = true;   // the same; false: a registry has the image too, and it may go when nobody uses it
 };
 
 struct Manifest {

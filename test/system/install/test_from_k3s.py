@@ -139,7 +139,8 @@ class FromK3s(unittest.TestCase):
         k3s.authorities()
         k3s.node(cls.nodes["server"], PASSWORDS["server"])
         k3s.encryption_configuration()
-        k3s.images([tools_image()])
+        imported = tools_image("docker.io/library/airgap:1", b"a")
+        k3s.images([tools_image(), imported, tools_image("docker.io/library/airgap@" + imported.digest, b"a")])
         k3s.service("k3s", "server", "--tls-san", "edge.shop.example", "--flannel-backend", "vxlan")
         k3s.write("/etc/rancher/k3s/config.yaml", "write-kubeconfig-mode: 0644\nsecrets-encryption: true\n")
         k3s.write("/var/lib/rancher/k3s/server/manifests/coredns.yaml", "{}\n")
@@ -190,7 +191,7 @@ class FromK3s(unittest.TestCase):
     def test_the_plan_says_what_will_happen_and_changes_nothing(self):
         self.assertFalse(self.left)
         for part in (r"node \S+ migrates to mk as the server of the same cluster: \d+ objects from SQLite",
-                     "one by one: " + self.nodes["worker"], "1 image is taken", "CoreDNS, Traefik, klipper-lb"):
+                     "one by one: " + self.nodes["worker"], "2 images are taken", "CoreDNS, Traefik, klipper-lb"):
             self.assertRegex(self.plan, part)
 
     def test_nothing_of_k3s_is_changed(self):
@@ -239,6 +240,12 @@ class FromK3s(unittest.TestCase):
         eventually(lambda: web() == 1, 60, "the Deployment")
         front = lambda: self.api.get(SHOP + "/services/front")["status"]["loadBalancer"]["ingress"][0]["ip"]  # noqa: E731
         eventually(lambda: front() == self.cluster.host.address, 60, "an address of mk's load balancer")
+
+    def test_an_image_with_a_digest_may_be_in_no_registry_and_outlasts_pruning(self):
+        cluster = self.cluster
+        cluster.wait_ready(self.nodes["server"])
+        cluster.host.run(cluster.mk, "images", "prune", "--data-dir", cluster.data)
+        self.assertIn("airgap:1", cluster.host.run(cluster.mk, "images", "list", "--data-dir", cluster.data).stdout)
 
     def test_tokens_of_service_accounts_stay_good(self):
         ours = {"namespace": "shop", "serviceaccount": {"name": "ci", "uid": self.donor.account}}
