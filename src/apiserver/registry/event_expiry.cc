@@ -1,20 +1,36 @@
 #include "registry/event_expiry.h"
 
 #include <algorithm>
+#include <ranges>
 
 #include "cacher/cached_object.h"
 #include "mk/api/views/corev1.h"
 #include "mk/base/log.h"
 
 namespace mk::apiserver {
+namespace {
+
+std::optional<rt::WallTime> last_write_of(api::corev1::Event event) {
+  return std::max({rt::parse_time(event.metadata().creation_timestamp()),
+                   rt::parse_time(event.last_timestamp()),
+                   rt::parse_time(event.series().last_observed_time())});
+}
+
+}  // namespace
 
 EventExpiry::EventExpiry(Cacher& cacher, rt::Clock& clock, rt::Duration ttl)
     : cacher_(cacher), clock_(clock), ttl_(ttl) {
   ResourceCache& cache = cacher_.stored("events");
   cache.for_each("", [this](const api::Object& event) {
-    young_[revision_of(event)] = {event.key(), clock_.mono()};
+    const auto age =
+        std::clamp<rt::Duration>(clock_.now() - last_write_of(event).value_or(clock_.now()), {}, ttl_);
+    young_[revision_of(event)] = {event.key(), clock_.mono() - age};
     return true;
   });
+  // The order of the writes is certain, and their timestamps are not.
+  rt::MonoTime latest = clock_.mono();
+  for (auto& [revision, written] : std::views::reverse(young_))
+    latest = written.at = std::min(written.at, latest);
   cache.on_change([this](const CacheEvent& change) {
     if (change.before) forget(revision_of(change.before), change.key.ns);
     if (!change.removed) young_[change.revision] = {change.key, clock_.mono()};

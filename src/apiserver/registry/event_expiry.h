@@ -9,7 +9,8 @@
 namespace mk::apiserver {
 
 // Deletes Events that were not written for the time to live, as etcd's leases do: without admission, and
-// despite finalizers. The age comes from the monotonic clock, so it begins again when the server starts.
+// despite finalizers. The age comes from the monotonic clock. At the server's start, the timestamps give
+// it, up to the time to live, so that a wrong date costs no Warning.
 // A Warning stays for a week, as long as all that have outlived the time to live fit kKeptBytesMax. Beyond
 // that, the namespace with the most loses its oldest. Every server does this work; the first deletion wins.
 class EventExpiry {

@@ -40,6 +40,20 @@ TEST_CASE("an Event expires an hour after its last write, whatever its timestamp
   CHECK_FALSE(api.get(older));
 }
 
+TEST_CASE("an Event expires on a server whose runs are short, and a Warning outlasts a wrong date") {
+  TestApi api;
+  const auto normal = api.create(event("normal"));
+  const auto warning = api.create("{type: Warning, " + event("warning").substr(1));
+  const auto pause = GENERATE(rt::Duration(50min), rt::Duration(24h * 400));
+  api.clock.advance(pause);
+  api.restart();
+  EventExpiry expiry(api.cacher(), api.clock, 1h);
+  api.clock.advance(10min);
+  REQUIRE(api.run(expiry.expire()).ok());
+  CHECK_FALSE(api.get(normal));
+  CHECK(api.get(warning));
+}
+
 TEST_CASE("a quota does not count Events") {
   TestApi api;
   api.create(
