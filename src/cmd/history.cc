@@ -191,8 +191,11 @@ std::optional<rt::WallTime> parse_since(std::string text, rt::WallTime now) {
 
 // As kubectl spells them.
 bool is_workload_kind(std::string_view word) {
-  const auto kinds = split("pod deployment deploy statefulset sts daemonset ds job cronjob", ' ');
-  return std::ranges::count(kinds, word) > 0;
+  const auto kinds =
+      split("pod po deployment deploy replicaset rs statefulset sts daemonset ds job cronjob cj", ' ');
+  word = word.substr(0, word.find('.'));
+  return std::ranges::any_of(
+      kinds, [word](std::string_view kind) { return word == kind || word == std::string(kind) + "s"; });
 }
 
 void print_history(const history::Report& report, const history::Selection& selection) {

@@ -49,6 +49,9 @@ std::optional<Entry> bounded(Entry entry) {
   for (std::string* name :
        {&entry.node, &entry.ns, &entry.application, &entry.pod, &entry.container, &entry.image})
     *name = bounded_line(*name, kNameBytesMax);
+  for (std::string* created : {&entry.created, &entry.last_created})
+    if (const auto parsed = rt::parse_time(*created); !parsed || rt::format_time(*parsed) != *created)
+      created->clear();
   entry.what = bounded_line(entry.what, kWhatBytesMax);
   entry.output = bounded_output(entry.output);
   entry.last_output = bounded_output(entry.last_output);
@@ -71,6 +74,7 @@ void fold_into(Entry& earlier, Entry entry) {
   earlier.until = std::max(earlier.until, entry.until);
   earlier.count = std::min(earlier.count + entry.count, kCountMax);
   earlier.pod = std::move(entry.pod);
+  earlier.last_created = std::move(entry.last_created);
   earlier.last_output = std::move(entry.last_output.empty() ? entry.output : entry.last_output);
   if (earlier.last_output == earlier.output) earlier.last_output.clear();
 }

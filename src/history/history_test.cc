@@ -24,7 +24,9 @@ Entry crash(const std::string& ns, const std::string& application, rt::Duration 
                    .time = after(time),
                    .ns = ns,
                    .application = application,
-                   .output = output});
+                   .output = output,
+                   .created = after(time),
+                   .last_created = after(time)});
 }
 
 api::Object object_of(const std::string& yaml) {
@@ -181,6 +183,48 @@ TEST_CASE("A reader gets only what the rights allow, and a node speaks only for 
   CHECK_FALSE(entries_for({}, "n", "[]").ok());
   answer.items.resize(2000);
   CHECK_FALSE(entries_for({}, "n", api::to_json(api::record::encode(answer))).ok());
+}
+
+TEST_CASE(
+    "A pod of an earlier namespace shows nothing to the next one, whenever its node says that it failed") {
+  Entry former = crash("a", "web", 3h, "secret");
+  former.created = former.last_created = after(0s);
+  const Entry present = crash("a", "web", 3h, "own");
+  const auto seen = [](const std::vector<Entry>& failures) {
+    Report answer;
+    for (const Entry& each : failures) add_entry(answer.items, each);
+    std::string out;
+    const auto entries =
+        entries_for({"a", after(1h), true, false}, "n", api::to_json(api::record::encode(answer)));
+    for (const Entry& each : *entries) out += each.output + each.last_output + each.created;
+    return out;
+  };
+  CHECK(seen({former}).empty());
+  CHECK(seen({former, present}) == "own");
+  CHECK(seen({present, former}).empty());
+  CHECK(seen({present, former, present}) == "own");
+}
+
+TEST_CASE("The name of a pod or a Job selects its application") {
+  const Sources sources{
+      .entries = {crash("a", "till", 0s), crash("a", "report", 0s), crash("a", "report-2", 0s)}};
+  const auto selected = [&sources](const std::string& name) {
+    std::string out;
+    for (const Entry& each : timeline(sources, {"a", name, ""})) out += each.application;
+    return out;
+  };
+  for (const char* name : {"till", "till-58975c7f8b-sltv5", "till-58975c7f8b", "till-0"})
+    CHECK(selected(name) == "till");
+  for (const char* name : {"report-29012345", "report-29012345-x7k2p"}) CHECK(selected(name) == "report");
+  CHECK(selected("report-2") == "report-2");
+  for (const char* name : {"till-db", "till-cache", "till-", "til"}) CHECK(selected(name).empty());
+}
+
+TEST_CASE("A step of the clock moves only the entries since the start") {
+  Entries entries{crash("a", "earlier", 40 * 24h), crash("a", "since", 1min)};
+  shift_entries(entries, *rt::parse_time(after(0s)), *rt::parse_time(after(2min)), 41 * 24h);
+  CHECK(entries[0].time == after(40 * 24h));
+  CHECK(entries[1].until == after(41 * 24h + 1min));
 }
 
 TEST_CASE("A pod belongs to the workload behind its controller") {

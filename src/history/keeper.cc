@@ -17,7 +17,6 @@ namespace {
 constexpr Log kLog("history");
 constexpr char kFileName[] = "record";
 constexpr auto kObserveEvery = std::chrono::seconds(10), kStopPatience = std::chrono::seconds(3);
-constexpr auto kRetention = std::chrono::days(31);
 constexpr std::size_t kLastingMax = 32;
 
 std::map<std::string, Entry> lasting_entries(bool is_offline) {
@@ -66,6 +65,8 @@ Keeper::Keeper(rt::Clock& clock, rt::BlockingPool& pool, std::string directory)
 rt::Task<> Keeper::start(Run present) {
   auto read = [file = file_] { return file->read(); };
   record_ = co_await pool_.run(std::move(read));
+  const auto is_later = [now = rt::format_time(clock_.now())](const Entry& each) { return each.until > now; };
+  if (std::ranges::any_of(record_.entries, is_later)) late_start_ = {clock_.now(), clock_.mono()};
   for (Entry& each : entries_of_start(record_.run, present)) add(std::move(each));
   record_.run = std::move(present);
   schedule_.note(Change::kNews);
@@ -88,12 +89,20 @@ rt::Task<> Keeper::stop() {
   co_await rt::run_within(clock_, kStopPatience, save());
 }
 
+// A machine without a battery for its clock starts with an old date, and learns the true one later.
+void Keeper::follow_clock() {
+  if (!late_start_) return;
+  const rt::WallTime believed = late_start_->first + (clock_.mono() - late_start_->second);
+  const auto step = clock_.now() - believed;
+  if (step < std::chrono::minutes(1)) return;
+  shift_entries(record_.entries, late_start_->first, believed, step);
+  late_start_.reset();
+  schedule_.note(Change::kNews);
+}
+
 Change Keeper::add(Entry entry) {
-  const rt::WallTime now = clock_.now();
-  if (!rt::parse_time(entry.time)) entry.time = rt::format_time(now);
-  std::erase_if(record_.entries, [oldest = rt::format_time(now - kRetention)](const Entry& each) {
-    return each.until < oldest;
-  });
+  follow_clock();
+  if (!rt::parse_time(entry.time)) entry.time = rt::format_time(clock_.now());
   const Change change = add_entry(record_.entries, *bounded(std::move(entry)));
   schedule_.note(change);
   if (change == Change::kNews) news_.notify_all();
@@ -102,6 +111,7 @@ Change Keeper::add(Entry entry) {
 
 // A problem keeps its first text, because later ones may differ in an age or a count.
 void Keeper::observe(bool is_offline) {
+  follow_clock();
   std::map<std::string, Entry> present = lasting_entries(is_offline);
   for (const auto& [key, entry] : lasting_)
     if (!present.contains(key)) schedule_.note(Change::kNews);

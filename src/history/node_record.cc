@@ -19,8 +19,9 @@ constexpr int kNewsBurst = 10;
 std::size_t size_of(const Entry& entry) {
   std::size_t out = kEntryOverhead;
   const auto is_escaped = [](char c) { return c == '"' || c == '\\' || c == '\n' || c == '\t'; };
-  for (const std::string* text : {&entry.node, &entry.ns, &entry.application, &entry.pod, &entry.container,
-                                  &entry.image, &entry.what, &entry.output, &entry.last_output})
+  for (const std::string* text :
+       {&entry.node, &entry.ns, &entry.application, &entry.pod, &entry.container, &entry.image, &entry.what,
+        &entry.output, &entry.last_output, &entry.created, &entry.last_created})
     out += text->size() + static_cast<std::size_t>(std::ranges::count_if(*text, is_escaped));
   return out;
 }
@@ -94,6 +95,14 @@ bool covers(const Entries& entries, const Entry& entry) {
     return each.kind == entry.kind && each.ns == entry.ns && each.application == entry.application &&
            each.container == entry.container && each.time <= entry.time && entry.time <= each.until;
   });
+}
+
+void shift_entries(Entries& entries, rt::WallTime first, rt::WallTime last, rt::Duration step) {
+  const std::string from = rt::format_time(first), to = rt::format_time(last);
+  for (Entry& each : entries)
+    if (each.time >= from && each.until <= to)
+      for (std::string* time : {&each.time, &each.until})
+        *time = rt::format_time(*rt::parse_time(*time) + step);
 }
 
 void fit(Entries& entries, std::size_t bytes_max) {

@@ -10,7 +10,7 @@ namespace {
 
 bool may_see(const Reader& reader, const Entry& entry) {
   if (entry.ns.empty()) return reader.may_read_machines;
-  return reader.ns.empty() || (entry.ns == reader.ns && entry.until >= reader.since);
+  return reader.ns.empty() || (entry.ns == reader.ns && entry.last_created >= reader.since);
 }
 
 }  // namespace
@@ -29,11 +29,12 @@ Result<Entries> entries_for(const Reader& reader, const std::string& node, std::
     if (!entry || entry->kind >= Kind::kWarning || !may_see(reader, *entry)) continue;
     entry->node = node;
     // Only the last occurrence is known to be of the present namespace.
-    if (!entry->ns.empty() && entry->time < reader.since) {
+    if (!entry->ns.empty() && entry->created < reader.since) {
       entry->time = entry->until;
       entry->count = 1;
       entry->output = std::exchange(entry->last_output, "");
     }
+    entry->created = entry->last_created = "";
     if (!reader.may_read_logs) entry->output = entry->last_output = "";
     out.push_back(std::move(*entry));
   }

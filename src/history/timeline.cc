@@ -144,6 +144,27 @@ bool is_selected(const Selection& selection, const Entry& entry) {
           (selection.application.empty() || entry.application == selection.application));
 }
 
+// Controllers append numbers and hashes without vowels to the name of a workload.
+std::string application_named(std::string name, std::string_view ns, const Entries& entries) {
+  constexpr int kSuffixesMax = 2;
+  constexpr std::size_t kHashMin = 5;
+  std::string_view rest = name;
+  for (int suffixes = 0; suffixes <= kSuffixesMax; ++suffixes) {
+    const auto has_it = [&](const Entry& each) {
+      return each.application == rest && (ns.empty() || each.ns == ns);
+    };
+    if (std::ranges::any_of(entries, has_it)) return std::string(rest);
+    const std::size_t dash = rest.rfind('-');
+    const std::string_view suffix = rest.substr(dash + 1);
+    const char* generated = suffix.size() < kHashMin ? "0123456789" : "0123456789bcdfghjklmnpqrstvwxz";
+    if (dash == std::string_view::npos || dash == 0 || suffix.empty() ||
+        suffix.find_first_not_of(generated) != std::string_view::npos)
+      break;
+    rest = rest.substr(0, dash);
+  }
+  return name;
+}
+
 Entries folded(Entries entries) {
   const auto order = [](const Entry& of) {
     return std::tie(of.kind, of.node, of.ns, of.application, of.container, of.image, of.what, of.time);
@@ -175,8 +196,10 @@ Entries timeline(const Sources& sources, const Selection& selection) {
     all.push_back(each);
   }
   for (const api::Object& each : sources.warnings) all.push_back(warning_entry(each, applications));
+  Selection resolved = selection;
+  resolved.application = application_named(selection.application, selection.ns, all);
   for (Entry& each : all)
-    if (auto entry = bounded(std::move(each)); entry && is_selected(selection, *entry))
+    if (auto entry = bounded(std::move(each)); entry && is_selected(resolved, *entry))
       selected.push_back(std::move(*entry));
   return folded(std::move(selected));
 }

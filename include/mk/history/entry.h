@@ -45,6 +45,8 @@ struct Entry {
   std::string pod = {}, container = {}, image = {};
   // The container's last lines at the first occurrence, and at the last if they differ. They may be secret.
   std::string output = {}, last_output = {};
+  // When the pods of those two occurrences were created, by a server's clock. Only nodes tell servers these.
+  std::string created = {}, last_created = {};
 
   bool operator==(const Entry&) const = default;
   static void fields(auto&& field) {
@@ -62,6 +64,8 @@ struct Entry {
     field("what", &Entry::what);
     field("output", &Entry::output);
     field("lastOutput", &Entry::last_output);
+    field("created", &Entry::created);
+    field("lastCreated", &Entry::last_created);
   }
 };
 using Entries = std::vector<Entry>;

@@ -31,6 +31,7 @@ class Keeper {
 
  private:
   struct File;
+  void follow_clock();
   void observe(bool is_offline);
   rt::Task<> save();
 
@@ -41,6 +42,8 @@ class Keeper {
   WriteSchedule schedule_;
   std::uint64_t saves_ = 0;
   std::map<std::string, Entry> lasting_;  // by subject and reason
+  std::optional<std::pair<rt::WallTime, rt::MonoTime>>
+      late_start_;  // at which the clock was behind the record
   rt::Event news_;
 };
 

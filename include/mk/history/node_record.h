@@ -13,7 +13,7 @@ namespace mk::history {
 
 inline constexpr std::size_t kRecordBytesMax = 256 << 10;
 // An entry counts this much beside its texts, which covers its JSON.
-inline constexpr std::size_t kEntryOverhead = 224;
+inline constexpr std::size_t kEntryOverhead = 256;
 
 // One run of mk on a machine.
 struct Run {
@@ -37,6 +37,8 @@ enum class Change : std::uint8_t { kRepetition, kNews };
 Change add_entry(Entries& entries, Entry entry);
 // Whether an entry about the same container covers the time of this one.
 bool covers(const Entries& entries, const Entry& entry);
+// Moves the entries that lie between those times, after a step of the clock.
+void shift_entries(Entries& entries, rt::WallTime first, rt::WallTime last, rt::Duration step);
 
 // Removes entries until the rest fits. Each is of the largest namespace, and is older than a week or else the
 // oldest of its largest application, so a noisy one loses its own. The machine counts as a namespace, and

@@ -26,7 +26,7 @@ struct Report {
 // What a reader may see.
 struct Reader {
   std::string ns = {};  // "": all namespaces
-  // When that namespace was created. Earlier entries belong to another one of the same name.
+  // When that namespace was created. The entries of earlier pods belong to another one of the same name.
   std::string since = {};
   bool may_read_logs = false, may_read_machines = false;
 };

@@ -8,32 +8,43 @@
 #include "pods/container_failure.h"
 #include "pods/pod_worker.h"
 #include "pods/termination_message.h"
+#include "view/static_pod.h"
 
 // What PodWorker adds to the node's history.
 namespace mk::kubelet {
 namespace {
 
-history::Entry history_entry(const api::Object& pod, history::Kind kind, std::string what) {
+history::Entry history_entry(const api::Object& pod, rt::WallTime now, history::Kind kind, std::string what) {
+  // A static pod is root's, and has no time of its own.
+  const std::string_view given = api::corev1::Pod(pod).metadata().creation_timestamp();
+  const std::string created = is_static(pod) ? rt::format_time(now) : std::string(given);
   return {.kind = kind,
           .what = std::move(what),
           .ns = std::string(pod.ns()),
           .application = history::application_of(pod),
-          .pod = std::string(pod.name())};
+          .pod = std::string(pod.name()),
+          .created = created,
+          .last_created = created};
 }
 
 bool must_keep_running(api::corev1::Pod pod, std::string_view name) {
   const auto is_restarted = [name](api::corev1::Container each) {
     return each.name() == name && each.restart_policy().text().empty();
   };
+  const auto is_sidecar = [name](api::corev1::Container each) {
+    return each.name() == name && each.restart_policy().text() == "Always";
+  };
   return pod.spec().restart_policy() == api::corev1::RestartPolicy::kAlways &&
-         std::ranges::any_of(pod.spec().containers(), is_restarted);
+         (std::ranges::any_of(pod.spec().containers(), is_restarted) ||
+          std::ranges::any_of(pod.spec().init_containers(), is_sidecar));
 }
 
 }  // namespace
 
 void PodWorker::record_eviction(const std::string& message) const {
   if (history::Keeper* keeper = context_.options.history)
-    keeper->add(history_entry(pod(), history::Kind::kEvicted, "a pod was evicted: " + message));
+    keeper->add(
+        history_entry(pod(), context_.clock.now(), history::Kind::kEvicted, "a pod was evicted: " + message));
 }
 
 rt::Task<> PodWorker::record_failures(const PodSnapshot& snapshot) {
@@ -46,7 +57,7 @@ rt::Task<> PodWorker::record_failures(const PodSnapshot& snapshot) {
         failure_of(status, run_of(status), is_adopted, must_keep_running(spec(), status.name));
     run_of(status).is_end_judged = !failure;
     if (!failure) continue;
-    auto entry = history_entry(pod(), history::Kind::kContainerFailed,
+    auto entry = history_entry(pod(), context_.clock.now(), history::Kind::kContainerFailed,
                                fmt::format("container {} {}", status.name, *failure));
     const auto named = status.annotations.find(kImageNameAnnotation);
     entry.image = named != status.annotations.end() ? std::string_view(named->second)
