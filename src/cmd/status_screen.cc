@@ -38,6 +38,14 @@ std::string fullness(double used, double available) {
                      used > 0 ? std::ceil(100 * used / (used + std::max(available, 0.0))) : 0);
 }
 
+// Inodes are named once they are nearly used up. The share is that of `df -i`.
+std::string inode_fullness(std::int64_t all, std::int64_t free) {
+  constexpr double kShownFrom = 80;
+  const double used =
+      all > 0 ? std::ceil(100 * (1 - static_cast<double>(free) / static_cast<double>(all))) : 0;
+  return used < kShownFrom ? "" : fmt::format(", and {:.0f} % of its inodes are used", used);
+}
+
 Cells node_cells(const api::Json& node) {
   constexpr double kGiB = 1 << 30;
   const auto size = static_cast<double>(api::num(node, "disk.capacityBytes")),
@@ -46,7 +54,9 @@ Cells node_cells(const api::Json& node) {
   const double used = told > 0 ? told : size - available;  // a node of an earlier release does not tell
   return {cell(node, "name"), cell(node, "state"), cell(node, "version"),
           size == 0 ? "disk unknown"
-                    : fmt::format("disk {}, {:.1f} GiB free", fullness(used, available), available / kGiB)};
+                    : fmt::format(
+                          "disk {}, {:.1f} GiB free{}", fullness(used, available), available / kGiB,
+                          inode_fullness(api::num(node, "disk.inodes"), api::num(node, "disk.freeInodes")))};
 }
 
 std::string data_cell(const api::Json& application, rt::WallTime now) {
@@ -150,9 +160,10 @@ std::string disk_screen(const kubelet::DiskReport& report) {
   std::string out =
       report.error.empty() ? "" : fmt::format("{:<13} unknown: {}\n", report.node, brief(report.error));
   for (const kubelet::DiskUsage& disk : report.disks) {
-    out += fmt::format("{:<13} the disk of {} is {}: {} used, {} free\n", report.node, brief(disk.path),
+    out += fmt::format("{:<13} the disk of {} is {}: {} used, {} free{}\n", report.node, brief(disk.path),
                        fullness(static_cast<double>(disk.used), static_cast<double>(disk.available)),
-                       size_text(disk.used), size_text(disk.available));
+                       size_text(disk.used), size_text(disk.available),
+                       inode_fullness(disk.inodes, disk.free_inodes));
     out += status_section("", "", disk_rows(disk), std::identity(), "");
   }
   return terminal_text(out);

@@ -24,7 +24,9 @@ api::JsonArray overview_of_nodes(const Cluster& cluster) {
     if (told != cluster.diagnoses.end() && api::num(told->second, "disk.capacityBytes") > 0)
       item["disk"] = api::JsonObject{{"capacityBytes", api::num(told->second, "disk.capacityBytes")},
                                      {"usedBytes", api::num(told->second, "disk.usedBytes")},
-                                     {"availableBytes", api::num(told->second, "disk.availableBytes")}};
+                                     {"availableBytes", api::num(told->second, "disk.availableBytes")},
+                                     {"inodes", api::num(told->second, "disk.inodes")},
+                                     {"freeInodes", api::num(told->second, "disk.freeInodes")}};
     out.emplace_back(std::move(item));
   }
   return out;

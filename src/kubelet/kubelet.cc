@@ -230,6 +230,7 @@ class NodeKubelet : public Kubelet {
     context_.before_pull = [this] { return images_->before_pull(); };
     context_.remove_unused_images = [this] { return images_->remove_unused(); };
     EvictionManager::Hooks hooks{[this] { node_.want_status(); }, [this] { return images_->make_room(); }};
+    trash_.drop_images = hooks.drop_images;
     eviction_ = std::make_unique<EvictionManager>(context_, pods_, settings, std::move(hooks));
     eviction_->start(group_);
   }

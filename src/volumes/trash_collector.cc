@@ -189,12 +189,14 @@ Result<void> Trash::make_room(const std::string& path, std::int64_t bytes) const
                fmt::format("the disk of {} lacks {} MiB", path, (missing >> 20) + 1));
 }
 
-TrashCollector::Outcome TrashCollector::pass(rt::MonoTime now) {
+TrashCollector::Outcome TrashCollector::pass(rt::MonoTime now, const std::string& spared) {
   advance(now);
+  const std::string spared_id = spared.empty() ? "" : disk_space(spared).value_or({}).id;
   Outcome out;
   // Only one directory is open at a time, because that keeps its disk from being unmounted.
   for (const std::string& base : trash_.bases())
-    if (const auto directory = TrashDirectory::open(base); directory.ok()) collect(*directory, out);
+    if (const auto directory = TrashDirectory::open(base); directory.ok())
+      collect(*directory, spared_id, out);
   // The collector waits for an absent disk only until its entries are due. Their retention restarts if the
   // disk returns later.
   std::erase_if(countdowns_, [](const auto& each) {
@@ -221,7 +223,8 @@ void TrashCollector::advance(rt::MonoTime now) {
     if (countdown.seconds > 0) countdown.seconds -= std::min<std::int64_t>(countdown.seconds, passed.count());
 }
 
-void TrashCollector::collect(const TrashDirectory& directory, Outcome& outcome) {
+void TrashCollector::collect(const TrashDirectory& directory, const std::string& spared_id,
+                             Outcome& outcome) {
   const auto check = [&outcome](const auto& done) {
     if (!done.ok() && !done.error().is(Reason::kNotFound)) outcome.result = done.error();
   };
@@ -236,7 +239,10 @@ void TrashCollector::collect(const TrashDirectory& directory, Outcome& outcome) 
     const std::int64_t bytes = trash_reserve(room->size), inodes = trash_inode_reserve(room->inodes);
     // A trash that is small beside the remaining space is not what fills the disk.
     const bool matters = room->free < bytes && trash_.reclaimable(directory.path()) >= room->free / 10;
-    check(trash_.free_up(directory.path(), matters ? bytes : 0, inodes));
+    if (!spared_id.empty() && room->id == spared_id)
+      outcome.spared_lacks_room |= matters || room->free_inodes < inodes;
+    else
+      check(trash_.free_up(directory.path(), matters ? bytes : 0, inodes));
     pass_within(outcome,
                 std::max(kPassSecondsMin, std::min((room->free - bytes) / kWrittenBytesPerSecond,
                                                    (room->free_inodes - inodes) / kCreatedInodesPerSecond)));

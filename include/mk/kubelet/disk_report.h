@@ -46,6 +46,7 @@ struct PartUse {
 struct DiskUsage {
   std::string path = {};  // the first of mk's directories on it
   std::int64_t capacity = 0, used = 0, available = 0;
+  std::int64_t inodes = 0, free_inodes = 0;  // 0 on a file system without a limit
   std::vector<PartUse> parts = {};
 
   static void fields(auto&& field) {
@@ -53,6 +54,8 @@ struct DiskUsage {
     field("capacityBytes", &DiskUsage::capacity, api::record::Form::kAlways);
     field("usedBytes", &DiskUsage::used, api::record::Form::kAlways);
     field("availableBytes", &DiskUsage::available, api::record::Form::kAlways);
+    field("inodes", &DiskUsage::inodes);
+    field("freeInodes", &DiskUsage::free_inodes, api::record::Form::kAlways);
     field("parts", &DiskUsage::parts);
   }
 };

@@ -70,12 +70,13 @@ class Trash {
   Result<Freed> free_up(const std::string& path, std::int64_t bytes, std::int64_t inodes) const;
   // kConflict: the entry is pinned.
   Result<void> purge(const std::string& id) const;
+  // The directories that have, or may get, a trash.
+  std::vector<std::string> bases() const;
 
  private:
   friend class TrashCollector;
   std::string state_file(std::string_view name) const;
   std::vector<std::string> recorded_bases() const;
-  std::vector<std::string> bases() const;
   // With a path, only those on its file system.
   std::vector<TrashDirectory> directories(const std::string& path = "") const;
   Result<TrashDirectory> directory_of(const std::string& id, const std::string& path = "") const;

@@ -16,8 +16,11 @@ class TrashCollector {
   struct Outcome {
     std::optional<rt::Duration> next;  // until the next pass; none while the trash is empty
     Result<void> result = ok();
+    bool spared_lacks_room = false;
   };
-  Outcome pass(rt::MonoTime now);  // Blocking.
+  // Blocking. On the file system of `spared`, only expired entries go, so that the caller can make room
+  // first.
+  Outcome pass(rt::MonoTime now, const std::string& spared = "");
 
  private:
   struct Countdown {
@@ -31,7 +34,7 @@ class TrashCollector {
     }
   };
   void advance(rt::MonoTime now);
-  void collect(const TrashDirectory& directory, Outcome& outcome);
+  void collect(const TrashDirectory& directory, const std::string& spared_id, Outcome& outcome);
   void save(rt::MonoTime now);
 
   const Trash trash_;

@@ -47,8 +47,10 @@ bool empty_trash_for(const volumes::Trash& trash, const std::string& dir,
   return has_freed;
 }
 
-// The trash gives way before the node reports pressure, which would keep new pods away for minutes.
-rt::Task<Observations> read_signals_after_trash(Context& context, const std::vector<Threshold>& thresholds) {
+// The trash gives way before the node reports pressure, which would keep new pods away for minutes. Unused
+// images go before it, because a registry still has them.
+rt::Task<Observations> read_signals_after_trash(Context& context, const std::vector<Threshold>& thresholds,
+                                                std::function<rt::Task<>()> drop_images) {
   const auto read = [dir = context.options.data_dir] { return read_signals(dir); };
   for (bool may_free = true;;) {
     Observations seen = co_await context.pool.run(read);
@@ -59,6 +61,15 @@ rt::Task<Observations> read_signals_after_trash(Context& context, const std::vec
           found->second.available < each.least.of(found->second.capacity))
         breaches.push_back({each, found->second});
     if (breaches.empty() || !may_free) co_return seen;
+    auto has_trash = [trash = trash_of(context.options), dir = context.options.data_dir] {
+      return trash.reclaimable(measured_directory(dir, Signal::kImageFs)) > 0;
+    };
+    if (const auto drop = std::exchange(drop_images, nullptr);
+        drop && (co_await rt::with_timeout(context.clock, kTrashPatience, context.pool.run(has_trash)))
+                    .value_or(false)) {
+      co_await drop();
+      continue;
+    }
     auto work = [trash = trash_of(context.options), dir = context.options.data_dir, breaches] {
       return empty_trash_for(trash, dir, breaches);
     };
@@ -109,7 +120,7 @@ rt::Task<> EvictionManager::run() {
 }
 
 rt::Task<Verdict> EvictionManager::observe() {
-  Observations seen = co_await read_signals_after_trash(context_, settings_.thresholds);
+  Observations seen = co_await read_signals_after_trash(context_, settings_.thresholds, hooks_.drop_images);
   // The pods reach the limit of their cgroup before the node runs out, and an eviction is better than an OOM
   // kill.
   if (settings_.enforce_allocatable && settings_.reserved.memory > 0 && seen.contains(Signal::kMemory)) {

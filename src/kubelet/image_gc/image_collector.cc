@@ -116,6 +116,7 @@ rt::Task<std::int64_t> ImageCollector::free_bytes(std::int64_t wanted, rt::Durat
 rt::Task<> ImageCollector::remove_old_images() {
   const auto in_use = look();
   if (age_max_.count() == 0) co_return;
+  for (const std::string& id : images_of_ended_pods()) ages_[id].unused_since = context_.clock.mono();
   auto images = unused_images(context_.runtime.images->list(), in_use, ages_, context_.clock.now(), age_min_);
   std::erase_if(images, [this](const ImageInfo& image) {
     return context_.clock.mono() - ages_.at(image.id).unused_since <= age_max_;
@@ -167,16 +168,7 @@ rt::Task<std::int64_t> ImageCollector::excess() {
   const Observations seen = co_await context_.pool.run(std::move(read));
   const auto files = seen.find(Signal::kImageFs);
   if (files == seen.end()) co_return 0;
-  const Observation disk = files->second;
-  if (bytes_to_free(disk.available, disk.capacity, high_, low_) == 0) co_return 0;
-  // The trash counts as free space, because it gives way before the disk is short.
-  auto ask_trash = [trash = trash_of(context_.options),
-                    dir = measured_directory(context_.options.data_dir, Signal::kImageFs), disk, high = high_,
-                    low = low_] {
-    return bytes_to_free(disk.available + std::min(trash.reclaimable(dir), disk.capacity), disk.capacity,
-                         high, low);
-  };
-  co_return co_await context_.pool.run(std::move(ask_trash));
+  co_return bytes_to_free(files->second.available, files->second.capacity, high_, low_);
 }
 
 }  // namespace mk::kubelet

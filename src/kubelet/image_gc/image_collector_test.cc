@@ -122,20 +122,18 @@ TEST_CASE("an image that stays unused beyond the maximum age is deleted, whateve
   CHECK_FALSE(parse_kubelet_arguments({"image-maximum-gc-age=2m"}).ok());
 }
 
-TEST_CASE("the collection of images counts the trash as free space, and leaves it alone") {
+TEST_CASE("the collection of images does not count on the trash, and leaves it alone") {
   PodsOnNode node;
   node.images().add("spare");
   const std::string dir = node.context.options.data_dir;
   const auto trash = trash_of(node.context.options);
-  const bool fills_disk = GENERATE(false, true);
   for (const char* name : {"/v", "/layers"}) REQUIRE(make_dirs(dir + name).ok());
-  REQUIRE(trash.put(dir, UniqueFd(sys::open(dir, O_PATH)).get(), "v", {.bytes = fills_disk ? INT64_MAX : 0})
-              .ok());
+  REQUIRE(trash.put(dir, UniqueFd(sys::open(dir, O_PATH)).get(), "v", {.bytes = INT64_MAX}).ok());
   const auto settings = parse_kubelet_arguments({"image-gc-high-threshold=1", "image-gc-low-threshold=0"});
   ImageCollector collector(node.context, *node.pods, *settings);
   rt::run_until_done(node.loop, collector.collect());
   node.advance(3min);
   rt::run_until_done(node.loop, collector.collect());
   CHECK(trash.list().size() == 1);
-  CHECK(static_cast<bool>(node.images().find("spare")) == fills_disk);
+  CHECK_FALSE(node.images().find("spare"));
 }

@@ -52,7 +52,9 @@ std::int64_t freeable_bytes(const DiskSurvey& survey, DiskPart part, const std::
   return out;
 }
 
-Result<DiskReport> measure_disks(const DiskSurvey& survey) {
+Result<DiskReport> measure_disks(DiskSurvey survey) {
+  for (const std::string& base : survey.trash.bases())
+    survey.directories.emplace_back(base + "/" + volumes::kTrashDirectory, DiskPart::kTrash);
   MK_ASSIGN(const auto mounts, read_mount_table());
   std::set<std::string> others, measured;
   for (const MountEntry& each : mounts) others.insert(each.point);
@@ -64,7 +66,9 @@ Result<DiskReport> measure_disks(const DiskSurvey& survey) {
     const auto space = disk_space(path);
     if (!space.ok() || !measured.insert(path).second) continue;
     const auto [index, is_new] = indexes.try_emplace(space->id, out.disks.size());
-    if (is_new) out.disks.push_back({path, space->size, space->used, space->free});
+    if (is_new)
+      out.disks.push_back({path, space->size, space->used, space->free, space->inodes,
+                           std::min(space->free_inodes, space->inodes)});
     std::vector<PartUse>& parts = out.disks[index->second].parts;
     auto use = std::ranges::find(parts, part, &PartUse::part);
     if (use == parts.end()) use = parts.insert(use, {part, 0, freeable_bytes(survey, part, path)});
@@ -93,16 +97,20 @@ DiskSurvey survey_of(const Context& context, const PodManager& pods) {
                   {other.pushed_images, kPushedImages},
                   {options.local_path_folder, kVolumes}},
                  trash_of(options)};
-  if (!options.local_path_folder.empty())
-    out.directories.emplace_back(options.local_path_folder + "/" + volumes::kTrashDirectory, kTrash);
   std::erase_if(out.directories, [](const auto& each) { return each.first.empty(); });
   std::set<std::string> in_use;
   for (const PodWorker* worker : pods.workers()) in_use.merge(worker->images_in_use());
   for (const ImageInfo& image : context.runtime.images->list())
     if (!image.pinned && !in_use.contains(image.id)) out.unused_image_bytes += image.size;
-  for (const api::Object& pod : pods.all_ended())
-    if (corev1::Pod(pod).status().phase() == corev1::PodPhase::kSucceeded)
-      out.finished_logs.push_back(PodPaths(options, pod).logs);
+  // The command that frees the logs deletes all succeeded pods, and an ephemeral volume goes with its pod.
+  const auto is_ephemeral = [](corev1::Volume each) { return static_cast<bool>(each.ephemeral()); };
+  bool has_data = false;
+  for (const api::Object& pod : pods.all_ended()) {
+    if (corev1::Pod(pod).status().phase() != corev1::PodPhase::kSucceeded) continue;
+    out.finished_logs.push_back(PodPaths(options, pod).logs);
+    has_data = has_data || std::ranges::any_of(corev1::Pod(pod).spec().volumes(), is_ephemeral);
+  }
+  if (has_data) out.finished_logs.clear();
   return out;
 }
 

@@ -398,8 +398,11 @@ rt::Task<std::string> KubeletServer::diagnosis() {
     api::Json out = diagnosis_of(pods, volumes);
     out.as_object()["ignoresNetworkPolicies"] = !has_policies;
     const DiskSpace disk = disk_space(dir).value_or({});
-    out.as_object()["disk"] = api::JsonObject{
-        {"capacityBytes", disk.size}, {"usedBytes", disk.used}, {"availableBytes", disk.free}};
+    out.as_object()["disk"] = api::JsonObject{{"capacityBytes", disk.size},
+                                              {"usedBytes", disk.used},
+                                              {"availableBytes", disk.free},
+                                              {"inodes", disk.inodes},
+                                              {"freeInodes", std::min(disk.free_inodes, disk.inodes)}};
     return api::to_json(out);
   };
   co_return co_await context_.pool.run(std::move(describe));

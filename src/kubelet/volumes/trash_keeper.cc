@@ -62,14 +62,30 @@ rt::Task<> TrashKeeper::confirm_better_copies() {
   (void)co_await context_.pool.run([trash, confirmed] { return trash.set_better_copies(confirmed); });
 }
 
+// A node that cannot start on its full disk never learns its pods, so the wait has a limit.
+rt::Task<> TrashKeeper::make_room_without_trash() {
+  constexpr int kPatienceSeconds = 30;
+  for (int second = 0; !drop_images && second < kPatienceSeconds; ++second)
+    co_await context_.clock.sleep_for(std::chrono::seconds(1));
+  if (drop_images) co_await drop_images();
+}
+
 rt::Task<> TrashKeeper::run() {
   RetriedWork work("kubelet", "TrashFailed", "cannot empty its trash of volumes");
   const auto collector = std::make_shared<volumes::TrashCollector>(trash_of(context_.options));
   while (true) {
     is_dirty_ = false;
     co_await confirm_better_copies();
-    auto pass = [collector, now = context_.clock.mono()] { return collector->pass(now); };
-    const auto outcome = co_await context_.pool.run(std::move(pass));
+    const auto pass = [this, collector](std::string spared) {
+      return context_.pool.run([collector, now = context_.clock.mono(), spared = std::move(spared)] {
+        return collector->pass(now, spared);
+      });
+    };
+    auto outcome = co_await pass(context_.options.data_dir + "/layers");
+    if (outcome.spared_lacks_room) {
+      co_await make_room_without_trash();
+      outcome = co_await pass("");
+    }
     work.record(outcome.result);
     if (is_dirty_) continue;
     if (outcome.next)

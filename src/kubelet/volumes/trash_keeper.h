@@ -18,10 +18,14 @@ class TrashKeeper {
   std::function<void(std::string)> notifier() const;
   rt::Task<> run();
 
+  // Deletes the unused images, which go before any entry on their disk. It is set once the pods are known.
+  std::function<rt::Task<>()> drop_images;
+
  private:
   rt::Task<api::Object> find(api::Gvr resource, std::string name);
   rt::Task<bool> has_better_copy(volumes::TrashEntry entry);
   rt::Task<> confirm_better_copies();
+  rt::Task<> make_room_without_trash();
 
   struct Link {
     explicit Link(TrashKeeper* owner) : keeper(owner) {}

@@ -65,3 +65,36 @@ class DiskStatus(BackupCase):
         eventually(lambda: not any("command" in each for each in self.disk()[1].values()), 30, "nothing left to free")
         for name in ("trash", "logs"):
             eventually(lambda name=name: self.disk()[1][name]["bytes"] <= before[name]["bytes"] - before[name]["freeableBytes"])
+
+    def test_no_advice_deletes_an_ephemeral_volume_and_scarce_inodes_are_named(self) -> None:
+        cluster = self.cluster
+        claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}}
+        volumes = [{"name": "out", "ephemeral": {"volumeClaimTemplate": {"spec": claim}}}]
+        pods = "/api/v1/namespaces/default/pods"
+        cluster.api.create(pods, fixture.pod("plain", ["seq", "9999"], None, {"restartPolicy": "Never"}))
+        eventually(lambda: "command" in self.disk()[1]["logs"], 60, "the advice for logs")
+        cluster.api.create(pods, fixture.pod("export", ["seq", "9999"], None, {"restartPolicy": "Never", "volumes": volumes},
+                                             volumeMounts=[{"name": "out", "mountPath": "/out"}]))
+        eventually(lambda: "command" not in self.disk()[1]["logs"], 60, "the end of that advice")
+
+        self.assertNotIn("inodes", shell(cluster, "mk status --disk").stdout)
+        shell(cluster, "mkdir data/many; cd data/many; seq $(($(df --output=itotal . | tail -1) * 85 / 100)) | xargs touch")
+        percent = shell(cluster, "df --output=ipcent data | tail -1").stdout.strip().rstrip("%")
+        for command in ("mk status", "mk status --disk"):
+            self.assertIn(f"{percent} % of its inodes", shell(cluster, command, False).stdout)
+
+    def test_an_unused_image_goes_before_the_trash(self) -> None:
+        cluster = self.cluster
+        archive = pathlib.Path(cluster.host.folder, "spare.tar")
+        write_tarball(str(archive), [tools_image("example.com/spare:1", bytes(30 << 20))])
+        shell(cluster, "mk images push spare.tar; kubectl run job --image example.com/spare:1 --restart Never --command -- true\n"
+                       "kubectl wait --for=jsonpath={.status.phase}=Succeeded pod/job; kubectl delete pod job")
+        pod = self.run_app(cluster, "ledger")
+        cluster.exec("default", pod, "sh", "-c", "head -c 50000000 /dev/zero > /ledger/file")
+        shell(cluster, "kubectl delete deployment/ledger pvc/ledger")
+        eventually(lambda: "ledger" in shell(cluster, "mk volume list --deleted").stdout, 60)
+        self.assertGreater(self.du("agent/layers"), 60 << 20)
+        shell(cluster, "set -- $(df -B1 --output=size,avail data | tail -1); fallocate -l $(($2 - $1 / 25)) data/fill")
+        eventually(lambda: self.du("agent/layers") < 60 << 20, 60, "the deletion of the image")
+        shell(cluster, "rm data/fill; mk volume undelete default/ledger")
+        self.assertEqual(shell(cluster, f"stat -c %s {self.path(cluster, 'ledger')}/file").stdout, "50000000\n")
