@@ -254,12 +254,14 @@ rt::Task<Result<api::Json>> restore_node(const Run& run, Status& status, Request
                                         std::move(missing.entries));
 }
 
-// A repeated command follows its move. A script that moves a pod's claims one by one finds that the first
-// command has moved the others too.
-rt::Task<Result<std::vector<Operation>>> earlier_move(const Run& run, volumes::OperationSpec spec) {
+// `joined` were unfinished when the request came. A script that moves a pod's claims one by one finds that
+// the first command has moved the others too.
+rt::Task<Result<std::vector<Operation>>> earlier_operations(const Run& run, volumes::OperationSpec spec,
+                                                            std::vector<std::string> joined) {
   MK_CO_ASSIGN(const auto all, co_await run.list(volumes::kOperations));
   for (const api::Object& each : all) {
     const Operation other = volumes::read_operation(each).value_or(Operation());
+    if (std::ranges::count(joined, other.name) > 0 && !other.is_deleted) co_return std::vector{other};
     const auto item = std::ranges::find(other.status.items, spec.claim, &volumes::Item::claim);
     if (!other.spec.is_move() || other.spec.ns != spec.ns || other.spec.node != spec.node ||
         item == other.status.items.end() || other.spec.type != spec.type || other.is_deleted)
@@ -283,7 +285,7 @@ rt::Task<Result<api::Json>> operate_on_volumes(const Run& run, Status& status, R
   MK_CO_TRY(co_await settle_holds(run));
   if (spec.type == kRestore && !spec.node.empty())
     co_return co_await restore_node(run, status, request, spec);
-  MK_CO_ASSIGN(auto operations, co_await earlier_move(run, spec));
+  MK_CO_ASSIGN(auto operations, co_await earlier_operations(run, spec, request.operations));
   if (!operations.empty() && !request.is_dry_run) {
     MK_CO_TRY(begin_request(request));
     co_return co_await hand_to_controller(run, request, std::move(operations), {});

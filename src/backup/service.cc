@@ -10,6 +10,7 @@
 #include "destination/turn.h"
 #include "jobs.h"
 #include "mk/api/node_ready.h"
+#include "mk/api/record.h"
 #include "mk/api/resource.h"
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
@@ -65,8 +66,11 @@ class BackupService : public Service {
 
   rt::Task<Result<api::Json>> operate(apiserver::OperationCall call) override {
     if (Browser::answers(call)) co_return co_await browser_.operate(std::move(call), tasks_);
-    if (call.method == "POST" && is_job_verb(call.rest))
-      co_return add_job({std::move(call.rest), std::move(call.body)});
+    if (call.method == "POST" && is_job_verb(call.rest)) {
+      Request request{std::move(call.rest), std::move(call.body)};
+      if (request.verb == kOperationVerb) request.operations = operations_like(request.body);
+      co_return add_job(std::move(request));
+    }
     if (call.method == "POST" && call.rest == "change-password") {
       Activity unseen;
       const Run run{server_, unseen};
@@ -123,6 +127,18 @@ class BackupService : public Service {
       if (jobs_[i]->waits())
         out[i] = jobs_[i]->is_urgent() ? Schedule::Job::kOperation : Schedule::Job::kBackup;
     return out;
+  }
+
+  // A repeated command joins its operation, which may have ended by the time of the job.
+  std::vector<std::string> operations_like(const api::Json& body) const {
+    const auto spec = api::record::decode<volumes::OperationSpec>(body);
+    for (const api::Object& each : operations_.all())
+      if (const auto other = volumes::read_operation(each);
+          spec.ok() && other.ok() && other->spec == *spec && !other->is_deleted &&
+          other->status.phase < volumes::Phase::kCancelling && !other->status.has_failed &&
+          other->status.cluster == server_.files.cluster_id)
+        return {other->name};
+    return {};
   }
 
   rt::Clock& clock() const { return *server_.process.clock; }

@@ -182,8 +182,9 @@ Result<DownloadedSite> download_site(const instance::Options& options, const Cho
 Result<void> write_site_plan(const instance::Options& options, const Manifest& manifest, const Line& line) {
   // A repeated command finds the id that its interrupted run has written.
   const auto earlier = api::parse_json(read_file(site_plan_path(options)).value_or(""), own_data());
-  const bool is_new =
-      present_cluster_id(options).empty() || (earlier.ok() && api::flag(*earlier, "newMachine"));
+  // An earlier trial was no server of the site either.
+  const bool is_new = present_cluster_id(options).empty() || file_exists(options.paths().copy_mark()) ||
+                      (earlier.ok() && api::flag(*earlier, "newMachine"));
   MK_TRY(make_dirs(options.paths().backup(), 0700));
   return write_file(
       site_plan_path(options),

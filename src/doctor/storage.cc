@@ -53,20 +53,40 @@ Advice missing_data_advice(const Json& volume, std::string_view node) {
                   excerpt(backup)));
 }
 
+// A node's text never becomes part of a command.
+void examine_leftovers(const Cluster& cluster, const Json& node, Findings& out) {
+  constexpr std::size_t kPathsMax = 2000;
+  const auto all = entry(node, "metadata.annotations", api::volume::kLocalPathLeftovers).substr(0, kPathsMax);
+  std::vector<std::string> orphans, copies;
+  for (const std::string_view path : split(all, '\n')) {
+    if (path.empty()) continue;
+    // After a restore of the cluster's state, a volume's newest data may be on the node that it had moved to.
+    const auto is_of_it = [name = path.substr(path.rfind('/') + 1)](const Json& volume) {
+      return name.starts_with(fmt::format("{}_", name_of(volume)));
+    };
+    (std::ranges::any_of(items(cluster, "volumes"), is_of_it) ? copies : orphans).emplace_back(path);
+  }
+  if (!copies.empty())
+    out.push_back(
+        {about("node", node), "VolumeLeftOver",
+         "it keeps another copy of volumes that exist, which may be newer than their data: " +
+             excerpt(join(copies, " "), kPathsMax),
+         inspect("mk volume list",
+                 "compare the files first; `mk volume adopt` gives such a copy a claim of its own")});
+  if (!orphans.empty())
+    out.push_back(
+        {about("node", node), "VolumeLeftOver",
+         "it keeps the data of volumes that no longer exist: " + excerpt(join(orphans, " "), kPathsMax),
+         inspect("mk kubectl get pv",
+                 "keep a directory with `mk volume adopt`, or delete it on that machine")});
+}
+
 void examine_local_volumes(const Cluster& cluster, Findings& out) {
   using namespace api::volume;
   std::map<std::string_view, bool> is_ready;
   for (const Json& node : items(cluster, "nodes")) {
     is_ready[api::str(node, "metadata.name")] = api::condition_holds(node, "Ready");
-    // A node's text never becomes part of a command.
-    constexpr std::size_t kPathsMax = 2000;
-    std::string paths(entry(node, "metadata.annotations", kLocalPathLeftovers).substr(0, kPathsMax));
-    std::ranges::replace(paths, '\n', ' ');
-    if (!paths.empty())
-      out.push_back({about("node", node), "VolumeLeftOver",
-                     "it keeps the data of volumes that no longer exist: " + excerpt(paths, kPathsMax),
-                     inspect("mk kubectl get pv",
-                             "keep a directory with `mk volume adopt`, or delete it on that machine")});
+    examine_leftovers(cluster, node, out);
   }
   for (const Json& volume : items(cluster, "volumes")) {
     const auto node = entry(volume, "metadata.labels", kLocalPathNode);

@@ -1,6 +1,7 @@
 #include <catch2/catch.hpp>
 
 #include "cluster_fixture.h"
+#include "mk/api/volume_matching.h"
 
 using namespace mk;
 using Catch::Contains;
@@ -70,4 +71,15 @@ TEST_CASE("A workload that may leave the node of its files is reported", "[docto
             "{metadata: {namespace: a, name: web}, spec: {template: {spec: {nodeSelector: {" + selector +
                 "}, volumes: [{name: v, " + source + "}], containers: [{volumeMounts: [{name: v}]}]}}}}");
   CHECK((findings_of(cluster).find("DataOnOneNode") != std::string::npos) == is_reported);
+}
+
+TEST_CASE("The doctor offers no deletion of another copy of a volume that exists", "[doctor]") {
+  doctor::Cluster cluster;
+  add_items(cluster, "nodes",
+            "{metadata: {name: a, annotations: {'" + std::string(api::volume::kLocalPathLeftovers) +
+                "': /storage/pvc-1_shop_db}}}");
+  add_items(cluster, "volumes", "{metadata: {name: pvc-10}}");
+  CHECK_THAT(findings_of(cluster), Contains("no longer exist") && Contains("delete it"));
+  add_items(cluster, "volumes", "{metadata: {name: pvc-1}}");
+  CHECK_THAT(findings_of(cluster), Contains("may be newer") && !Contains("delete it"));
 }

@@ -31,8 +31,6 @@ rt::Task<Result<std::unique_ptr<net::RawStream>>> connect_to_node(const Run& run
   request.headers.set("Upgrade", restic::kJobProtocol);
   auto opened = co_await kubelet->upgrade(std::move(request));
   if (opened.ok()) co_return std::move(opened->stream);
-  if (opened.error().is(Reason::kNotFound))
-    co_return Error(Reason::kInvalid, "node " + node + " must be upgraded");
   co_return std::move(opened).error().wrap("node " + node);
 }
 

@@ -77,6 +77,13 @@ class Planner {
     if (std::ranges::count(plan_.notes, text) == 0) plan_.notes.push_back(text);
   }
 
+  rt::Task<Result<std::vector<api::Object>>> present_and_future_pods(std::string ns) {
+    MK_CO_ASSIGN(auto out, co_await run_.list(api::resources::kPods, ns));
+    for (const api::places::Workload& each : site_.workloads())
+      if (each.object.ns() == ns) out.insert(out.end(), each.stand_ins.begin(), each.stand_ins.end());
+    co_return out;
+  }
+
   // The answer is empty if the node cannot be asked.
   rt::Task<Result<std::vector<restic::Outcome>>> examine(std::string name,
                                                          std::vector<restic::JobItem> items) {
@@ -164,9 +171,7 @@ class Planner {
     std::erase_if(bound, [](corev1::PersistentVolume each) {
       return each.status().phase() != corev1::PersistentVolumePhase::kBound;
     });
-    MK_CO_ASSIGN(auto pods, co_await run_.list(api::resources::kPods, spec_.ns));
-    for (const api::places::Workload& each : site_.workloads())
-      if (each.object.ns() == spec_.ns) pods.insert(pods.end(), each.stand_ins.begin(), each.stand_ins.end());
+    MK_CO_ASSIGN(auto pods, co_await present_and_future_pods(spec_.ns));
     // A mirrored volume gets a copy on the old node too, so the others can stay there.
     const auto moved = mirrors ? std::vector{volume} : volumes::sharing_a_pod(volume, bound, pods);
     for (const api::Object& each : moved) MK_CO_TRY(co_await add_moved(each, target));
@@ -422,6 +427,11 @@ class Planner {
     if (!node || (item.trash_entry.empty() &&
                   (!api::is_ready_node(node) || (!machine.is_server && !machine.has_saved(entry))))) {
       MK_CO_ASSIGN(node, co_await default_node(run_));
+      if (machine.node && !api::is_ready_node(machine.node) && node.name() != entry.node)
+        note(
+            fmt::format("node {} is not Ready, so the claim {} goes to node {}. A pod that must run on the "
+                        "former needs `mk volume move` afterwards",
+                        entry.node, key.str(), node.name()));
     }
     const api::Object wanted = volumes::restored_claim(
         claim ? claim : saved_object(entry.claim_object, "PersistentVolumeClaim"), key, item.volume);
@@ -448,7 +458,7 @@ class Planner {
     std::map<std::string, std::string> time_of;
     for (const volumes::Item& item : plan_.items)
       time_of[item.claim] = item.trash_entry.empty() ? item.time : "";
-    MK_CO_ASSIGN(const auto pods, co_await run_.list(api::resources::kPods, plan_.items.front().ns));
+    MK_CO_ASSIGN(const auto pods, co_await present_and_future_pods(plan_.items.front().ns));
     for (const api::Object& pod : pods) {
       std::set<std::string> times;
       std::string kept;

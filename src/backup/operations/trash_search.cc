@@ -241,8 +241,12 @@ void show_newer_trash(const instance::Options& options, const Manifest& manifest
     if (entry.claim.empty() || found == newest.end() || found->second.time <= entry.time) continue;
     fmt::print(
         "note: the backup of {} is of {}, and the trash of this machine has data of {} (after the restore, "
-        "`mk volume undelete --in-place --id {}`)\n",
-        entry.subject(), entry.time, found->second.time, found->second.id);
+        "`mk volume undelete --in-place --id {}`){}\n",
+        entry.subject(), entry.time, found->second.time, found->second.id,
+        found->second.reason == volumes::TrashReason::kMoved
+            ? ". The volume then moved to another node, which may have later data; `mk doctor` names that "
+              "directory"
+            : "");
   }
 }
 

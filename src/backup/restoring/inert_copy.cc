@@ -36,13 +36,25 @@ bool has_mutable_template(std::string_view resource) {
          !resource.ends_with(".batch");
 }
 
+// The kubelet sends these requests from the node.
+bool names_other_host(corev1::Container container) {
+  const auto names_host = [](auto action) {
+    return !action.http_get().host().empty() || !action.tcp_socket().host().empty();
+  };
+  return names_host(container.lifecycle().post_start()) || names_host(container.lifecycle().pre_stop()) ||
+         names_host(container.startup_probe()) || names_host(container.liveness_probe()) ||
+         names_host(container.readiness_probe());
+}
+
 // A NetworkPolicy does not confine these ways out of a pod.
 std::string why_not_confined(corev1::PodTemplateSpec pod) {
   if (pod.spec().host_network()) return "it would use the network of its node";
   if (pod.spec().host_pid() || pod.spec().host_ipc()) return "it would reach the processes of its node";
   for (const auto containers : {pod.spec().containers(), pod.spec().init_containers()})
-    for (const corev1::Container container : containers)
+    for (const corev1::Container container : containers) {
       if (container.security_context().privileged().value_or(false)) return "it would be privileged";
+      if (names_other_host(container)) return "a hook or a probe of it would connect to another host";
+    }
   if (!pod.metadata().annotations()["k8s.v1.cni.cncf.io/networks"].empty())
     return "it would use a second network";
   for (const corev1::Volume volume : pod.spec().volumes()) {

@@ -85,6 +85,17 @@ void ObjectStep::end(Action outcome, std::string reason) {
   why = std::move(reason);
 }
 
+// Creation times have whole seconds, and the name decides within one.
+void keep_order_of_age(std::span<Candidate> candidates) {
+  std::ranges::stable_sort(candidates, {}, &Candidate::created);
+  std::string_view last;
+  for (Candidate& each : candidates) {
+    if (each.created.empty() || !each.step.is_pending()) continue;
+    each.step.is_younger = each.step.name < last;
+    last = each.step.name;
+  }
+}
+
 Result<NamespacePlan> plan_objects(NamespacePlan plan, std::vector<Candidate> candidates) {
   const ObjectRequest& request = plan.request;
   if (!request.objects.empty()) leave_out_unnamed(plan, candidates);

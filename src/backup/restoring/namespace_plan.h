@@ -2,6 +2,7 @@
 
 #include <array>
 #include <cstdint>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -34,6 +35,8 @@ struct ObjectStep {
   std::vector<std::string> given_up = {};  // the addresses of a Service that another one has
   volumes::Item volume = {};
   bool starts = false;  // as in an ObjectOutcome
+  // It must get a later creation time than the step before it, because its name would give it precedence.
+  bool is_younger = false;
 
   bool is_pending() const { return action < Action::kDone; }
   bool is_missing() const { return action >= Action::kMiss; }
@@ -51,6 +54,7 @@ struct ObjectStep {
     field("why", &ObjectStep::why);
     field("givenUp", &ObjectStep::given_up);
     field("volume", &ObjectStep::volume);
+    field("younger", &ObjectStep::is_younger);
   }
 };
 
@@ -97,7 +101,11 @@ struct Candidate {
   std::string not_inert = {};  // why an inert copy cannot have it
   std::string obstacle = {};   // --skip-checks waives it
   std::string conflict = {};   // why it cannot return as it was, which needs consent
+  std::string created = {};    // in the backup, if it is ranked by its age
 };
+
+// Sorts the candidates of one resource by age, so that each route and port returns to the object that had it.
+void keep_order_of_age(std::span<Candidate> candidates);
 
 inline constexpr std::size_t kPlanBytesMax = 1'000'000;  // The store takes an object of 1.5 MiB.
 

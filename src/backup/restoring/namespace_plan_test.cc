@@ -41,6 +41,17 @@ std::string pending_names(const Result<NamespacePlan>& plan) {
   return out;
 }
 
+TEST_CASE("routes return in the order of their age, and wait only where a name would reverse it") {
+  std::vector<Candidate> all;
+  for (const auto& [name, created] :
+       {std::pair("admin", "3"), {"api", "1"}, {"internal", ""}, {"web", "1"}, {"www", "4"}})
+    all.push_back({.step = {"services", name}, .created = created});
+  keep_order_of_age(all);
+  std::string order;
+  for (const Candidate& each : all) order += (each.step.is_younger ? " then " : " ") + each.step.name;
+  CHECK(order == " internal api web then admin www");
+}
+
 }  // namespace
 
 TEST_CASE("a namespace that exists gets workloads and routes only with the consent for that very plan") {

@@ -137,6 +137,8 @@ class NamespaceRestore {
     if (step.action == kRebind) co_return co_await rebind_claim(run_, step, saved);
     MK_ASSERT(!plan_.is_inert || why_not_inert(step.resource, saved).empty());
     MK_CO_ASSIGN(const api::Gvr resource, co_await served_.resource_for(run_, step.resource, saved));
+    if (step.is_younger && !plan_.is_inert)
+      co_await run_.server.process.clock->sleep_for(std::chrono::seconds(1));
     co_return co_await restore_object(run_, plan_, step, resource, saved);
   }
 

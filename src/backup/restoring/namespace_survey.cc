@@ -221,6 +221,7 @@ class Surveyor {
     std::vector<Candidate> out;
     for (const std::string& resource : in_restoring_order(saved_.resources)) {
       run_.show(resource);
+      const std::size_t first = out.size();
       for (std::string after;;) {
         MK_CO_ASSIGN(auto page, co_await run_.blocking([state = saved_.state, resource, ns = request_.ns,
                                                         after] { return state->page(resource, ns, after); }));
@@ -239,6 +240,7 @@ class Surveyor {
             note_mixed_times(out, resource, *each.object, claims.kept);
         }
       }
+      keep_order_of_age(std::span(out).subspan(first));
     }
     co_return out;
   }
@@ -249,7 +251,10 @@ class Surveyor {
     using api::places::Place;
     if (kept.empty() || restored_claims_.empty() || !why_left_out(resource, saved, request_.target()).empty())
       return;
-    const api::places::Site alone({{resource.substr(0, resource.find('.')), {saved}}});
+    api::places::Site::Lists lists{{resource.substr(0, resource.find('.')), {saved}}};
+    if (resource == "statefulsets.apps")
+      lists[api::volume::kClaims.resource] = saved_claims_;  // for its templates
+    const api::places::Site alone(std::move(lists));
     for (const api::places::Workload& workload : alone.workloads()) {
       const auto other = std::ranges::find_if(workload.places, [&kept](const Place& each) {
         return each.kind == Place::Kind::kClaim && kept.contains(each.name);
@@ -270,6 +275,8 @@ class Surveyor {
     ObjectStep& step = out.step;
     const ObjectStage stage = stage_of_resource(step.resource);
     out.effect = effect_of(step.resource, saved);
+    if (is_ranked_by_age(step.resource, saved)) out.created = api::metadata_of(saved).creation_timestamp();
+    if (stage == ObjectStage::kClaims) saved_claims_.push_back(saved);
     out.is_named = std::ranges::any_of(
         request_.objects, [&](const std::string& word) { return is_named_by(word, step.resource, saved); });
     // A deleted claim stays while a pod uses it, and that pod's workload must not start on an empty one.
@@ -395,6 +402,7 @@ class Surveyor {
   std::optional<StoredPlan> unfinished_;
   std::set<std::string> needless_;                      // the objects that exist, or are never restored
   std::map<std::string, std::size_t> restored_claims_;  // the index of each one's candidate
+  std::vector<api::Object> saved_claims_;
   Survey out_;
 };
 

@@ -166,6 +166,13 @@ std::string why_left_out(std::string_view resource, const api::Object& saved, st
   return "";
 }
 
+bool is_ranked_by_age(std::string_view resource, const api::Object& saved) {
+  if (resource == "services")
+    return api::corev1::Service(saved).spec().type() == api::corev1::ServiceType::kLoadBalancer;
+  return resource == "ingresses.networking.k8s.io" || resource.ends_with(".gateway.networking.k8s.io") ||
+         resource.find(".traefik.") != std::string_view::npos;
+}
+
 api::Json renewed_object(std::string_view resource, const api::Object& saved, const std::string& ns) {
   api::Json out = saved.json();
   api::erase(out, "status");

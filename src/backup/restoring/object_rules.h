@@ -32,6 +32,8 @@ enum class ObjectEffect {
   kRuns,
 };
 ObjectEffect effect_of(std::string_view resource, const api::Object& saved);
+// If two such objects ask for one host name or port, the older one gets it.
+bool is_ranked_by_age(std::string_view resource, const api::Object& saved);
 bool is_published_service(const api::Object& service);
 // Why the workload does not begin to run when it is created, or "".
 std::string why_not_starting(std::string_view resource, const api::Object& workload);

@@ -34,7 +34,12 @@ std::vector<std::string> published_addresses_of(const api::Object& service) {
   for (const std::string_view address : spec.external_ips())
     for (const auto port : spec.ports()) out.push_back(external_address_name(address, port));
   if (spec.health_check_node_port() != 0) out.push_back(node_port_name(spec.health_check_node_port()));
-  for (const std::string& address : api::pool_addresses(service)) out.push_back(pool_address_name(address));
+  const std::vector<std::string> of_pool = api::pool_addresses(service);
+  for (const std::string& address : of_pool) out.push_back(pool_address_name(address));
+  // Any other load balancer shares the addresses of the nodes.
+  if (of_pool.empty() && spec.load_balancer_class().empty())
+    for (const std::string& address : api::load_balancer_ips(service))
+      for (const auto port : spec.ports()) out.push_back(external_address_name(address, port));
   return out;
 }
 

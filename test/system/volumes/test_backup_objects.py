@@ -212,6 +212,33 @@ class ExistingNamespace(ObjectCase):
         shell(cluster, "kubectl -n shop delete deployment web --cascade=foreground")
         self.assert_results(self.restore(cluster, "--number 1", 1), {"deployments/web": "missing: it is a workload"})
 
+    def test_rivals_keep_their_order_of_age_and_a_statefulset_gets_no_claims_of_two_times(self):
+        cluster = self.site(self.directory())
+        shell(cluster, """kubectl create namespace shop
+            for name in web admin; do
+              kubectl -n shop create service loadbalancer $name --tcp=8088:80
+              kubectl -n shop create ingress $name --rule "shop.example/*=$name:8088"; sleep 1
+            done""")
+        mounts = [{"name": name, "mountPath": "/" + name} for name in ("data", "wal")]
+        database = fixture.deployment("db", 1, volumeMounts=mounts)
+        database["spec"]["volumeClaimTemplates"] = [claim(each["name"]) for each in mounts]
+        cluster.api.create(at("statefulsets", group="apps"), {"metadata": {"name": "db"}, "spec": database["spec"]})
+        self.ready_pod(cluster, "db", "shop")
+        self.back_up(cluster)
+        shell(cluster, "kubectl -n shop delete statefulset/db pvc/wal-db-0")
+        self.assert_results(self.restore(cluster, "--object sts/db", 1), {
+            "persistentvolumeclaims/wal-db-0": "missing: statefulset shop/db would get data of"})
+
+        shell(cluster, "kubectl delete namespace shop")
+        self.restore(cluster)
+        for path in (at("services"), at("ingresses", group="networking.k8s.io")):
+            web, admin = (cluster.api.get(f"{path}/{name}")["metadata"]["creationTimestamp"] for name in ("web", "admin"))
+            self.assertLess(web, admin)
+        eventually(lambda: cluster.api.get(at("services") + "/web")["status"]["loadBalancer"].get("ingress"))
+        shell(cluster, "kubectl delete namespace shop; kubectl create service loadbalancer other --tcp=8088:80")
+        eventually(lambda: cluster.api.get(at("services", "default") + "/other")["status"]["loadBalancer"].get("ingress"))
+        self.assert_results(self.restore(cluster, exit_code=1), {"services/web": "missing: the Service default/other has its port 8088"})
+
     @long
     def test_claims_of_two_times_need_consent(self):
         cluster = self.site(self.directory())

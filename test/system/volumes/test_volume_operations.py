@@ -139,12 +139,14 @@ class Restore(DatabaseCase):
         restore, log = "backup restore --namespace default --in-place", cluster.host.folder + "/restore.log"
         command = cluster.host.start(log, cluster.mk, *restore.split(), "--data-dir", cluster.data)
         self.wait_phase("Stopping")
+        repeated = cluster.host.start(log, cluster.mk, *restore.split(), "--data-dir", cluster.data)
         shell(cluster, "mk backup restore --claim wal --as copy")
         self.assertEqual((self.path(cluster, "copy") / "day").read_text(), "monday")
         self.assertEqual(self.days(), {"friday"})
         (self.path(cluster, "data") / "go").touch()
-        self.assertEqual(command.wait(120), 0)
+        self.assertEqual((command.wait(120), repeated.wait(120)), (0, 0))
         self.assertEqual((self.days(), self.holds()), ({"monday"}, []))
+        self.assertEqual(len(self.operations()), 2, "the repeated command has joined the first one")
 
     def test_a_download_never_keeps_its_disk_full(self):
         cluster = self.cluster = self.site(self.directory())
