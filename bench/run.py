@@ -26,9 +26,9 @@ sys.path.append(os.path.join(ROOT, "test", "system"))  # the laboratory: hosts i
 # Each is measure_NAME.py with run(bench).
 MEASUREMENTS = ("size", "start", "memory", "writes", "api", "watch", "many", "pods", "lived_in", "node", "store", "servers",
                 "witness", "restarts", "snapshots", "gateway", "services", "dns", "idle", "failover", "throwaway", "growth",
-                "backup", "churn", "pull", "push", "alerts", "year")
+                "backup", "churn", "pull", "push", "alerts", "year", "tenfold")
 # The first two need containerd, and the others take long.
-ON_REQUEST = ("lived_in", "pull", "idle", "failover", "growth", "backup", "churn", "alerts", "year")
+ON_REQUEST = ("lived_in", "pull", "idle", "failover", "growth", "backup", "churn", "alerts", "year", "tenfold")
 
 
 def parse():
