@@ -1,7 +1,6 @@
 #include "registry/event_expiry.h"
 
 #include <algorithm>
-#include <ranges>
 
 #include "cacher/cached_object.h"
 #include "mk/api/views/corev1.h"
@@ -22,15 +21,14 @@ EventExpiry::EventExpiry(Cacher& cacher, rt::Clock& clock, rt::Duration ttl)
     : cacher_(cacher), clock_(clock), ttl_(ttl) {
   ResourceCache& cache = cacher_.stored("events");
   cache.for_each("", [this](const api::Object& event) {
-    const auto age =
-        std::clamp<rt::Duration>(clock_.now() - last_write_of(event).value_or(clock_.now()), {}, ttl_);
-    young_[revision_of(event)] = {event.key(), clock_.mono() - age};
+    const Written written{event.key(), clock_.mono()};
+    // A server whose runs are short would otherwise keep every Event.
+    if (clock_.now() - last_write_of(event).value_or(clock_.now()) >= ttl_)
+      outlive(revision_of(event), written, event);
+    else
+      young_[revision_of(event)] = written;
     return true;
   });
-  // The order of the writes is certain, and their timestamps are not.
-  rt::MonoTime latest = clock_.mono();
-  for (auto& [revision, written] : std::views::reverse(young_))
-    latest = written.at = std::min(written.at, latest);
   cache.on_change([this](const CacheEvent& change) {
     if (change.before) forget(revision_of(change.before), change.key.ns);
     if (!change.removed) young_[change.revision] = {change.key, clock_.mono()};
@@ -54,6 +52,21 @@ void EventExpiry::release_oldest(Share& share) {
   expired_.insert(std::move(oldest));
 }
 
+void EventExpiry::outlive(store::Revision revision, Written written, const api::Object& event) {
+  if (!event || api::corev1::Event(event).type() != "Warning") {
+    expired_[revision] = std::move(written);
+    return;
+  }
+  Share& share = kept_[written.key.ns];
+  written.bytes = event.bytes().size();
+  share.bytes += written.bytes;
+  kept_bytes_ += written.bytes;
+  share.events[revision] = std::move(written);
+  while (kept_bytes_ > kKeptBytesMax)
+    release_oldest(
+        std::ranges::max_element(kept_, {}, [](const auto& each) { return each.second.bytes; })->second);
+}
+
 // Moves Events on until about `most` have expired, or none is due.
 void EventExpiry::sort_out(std::size_t most) {
   constexpr auto kWarningTtl = std::chrono::days(7);
@@ -61,20 +74,8 @@ void EventExpiry::sort_out(std::size_t most) {
     return !events.empty() && now - events.begin()->second.at >= ttl;
   };
   while (expired_.size() < most && has_due(young_, ttl_)) {
-    auto due = young_.extract(young_.begin());
-    const api::Object event = cacher_.stored("events").get(due.mapped().key);
-    if (!event || api::corev1::Event(event).type() != "Warning") {
-      expired_.insert(std::move(due));
-      continue;
-    }
-    Share& share = kept_[due.mapped().key.ns];
-    due.mapped().bytes = event.bytes().size();
-    share.bytes += due.mapped().bytes;
-    kept_bytes_ += due.mapped().bytes;
-    share.events.insert(std::move(due));
-    while (kept_bytes_ > kKeptBytesMax)
-      release_oldest(
-          std::ranges::max_element(kept_, {}, [](const auto& each) { return each.second.bytes; })->second);
+    const auto due = young_.extract(young_.begin());
+    outlive(due.key(), due.mapped(), cacher_.stored("events").get(due.mapped().key));
   }
   for (auto& [ns, share] : kept_)
     while (has_due(share.events, kWarningTtl)) release_oldest(share);

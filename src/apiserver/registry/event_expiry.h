@@ -9,10 +9,10 @@
 namespace mk::apiserver {
 
 // Deletes Events that were not written for the time to live, as etcd's leases do: without admission, and
-// despite finalizers. The age comes from the monotonic clock. At the server's start, the timestamps give
-// it, up to the time to live, so that a wrong date costs no Warning.
-// A Warning stays for a week, as long as all that have outlived the time to live fit kKeptBytesMax. Beyond
-// that, the namespace with the most loses its oldest. Every server does this work; the first deletion wins.
+// despite finalizers. The age comes from the monotonic clock. At the server's start, an Event
+// has outlived that time if its timestamps say so. A Warning stays for a week, as long as all that have
+// outlived the time to live fit kKeptBytesMax. Beyond that, the namespace with the most loses its oldest.
+// Every server does this work; the first deletion wins.
 class EventExpiry {
  public:
   static constexpr std::size_t kKeptBytesMax = 1 << 20;
@@ -40,6 +40,7 @@ class EventExpiry {
 
   void forget(store::Revision revision, const std::string& ns);
   void release_oldest(Share& share);
+  void outlive(store::Revision revision, Written written, const api::Object& event);  // the time to live
   void sort_out(std::size_t most);
 
   Cacher& cacher_;

@@ -44,7 +44,7 @@ TEST_CASE("an Event expires on a server whose runs are short, and a Warning outl
   TestApi api;
   const auto normal = api.create(event("normal"));
   const auto warning = api.create("{type: Warning, " + event("warning").substr(1));
-  const auto pause = GENERATE(rt::Duration(50min), rt::Duration(24h * 400));
+  const auto pause = GENERATE(rt::Duration(70min), rt::Duration(24h * 400));
   api.clock.advance(pause);
   api.restart();
   EventExpiry expiry(api.cacher(), api.clock, 1h);
