@@ -46,12 +46,9 @@ std::optional<Entry> bounded(Entry entry) {
   entry.time = rt::format_time(*time);
   entry.until = rt::format_time(std::max(*time, rt::parse_time(entry.until).value_or(*time)));
   entry.count = std::clamp<std::int64_t>(entry.count, 0, kCountMax);
-  for (std::string* name :
-       {&entry.node, &entry.ns, &entry.application, &entry.pod, &entry.container, &entry.image})
+  for (std::string* name : {&entry.node, &entry.ns, &entry.application, &entry.pod, &entry.container,
+                            &entry.image, &entry.owner, &entry.last_owner})
     *name = bounded_line(*name, kNameBytesMax);
-  for (std::string* created : {&entry.created, &entry.last_created})
-    if (const auto parsed = rt::parse_time(*created); !parsed || rt::format_time(*parsed) != *created)
-      created->clear();
   entry.what = bounded_line(entry.what, kWhatBytesMax);
   entry.output = bounded_output(entry.output);
   entry.last_output = bounded_output(entry.last_output);
@@ -74,7 +71,7 @@ void fold_into(Entry& earlier, Entry entry) {
   earlier.until = std::max(earlier.until, entry.until);
   earlier.count = std::min(earlier.count + entry.count, kCountMax);
   earlier.pod = std::move(entry.pod);
-  earlier.last_created = std::move(entry.last_created);
+  earlier.last_owner = std::move(entry.last_owner);
   earlier.last_output = std::move(entry.last_output.empty() ? entry.output : entry.last_output);
   if (earlier.last_output == earlier.output) earlier.last_output.clear();
 }
@@ -84,6 +81,11 @@ std::string_view without_schedule(std::string_view job) {
   constexpr std::size_t kSuffix = 9;
   if (job.size() <= kSuffix || job.find_last_not_of("0123456789") != job.size() - kSuffix) return job;
   return job[job.size() - kSuffix] == '-' ? job.substr(0, job.size() - kSuffix) : job;
+}
+
+std::string_view owner_of(const api::Object& pod) {
+  const auto owner = api::controller_of(api::corev1::Pod(pod).metadata());
+  return owner && owner.kind() != "Node" ? owner.uid() : pod.uid();
 }
 
 std::string application_of(const api::Object& pod) {

@@ -25,8 +25,8 @@ Entry crash(const std::string& ns, const std::string& application, rt::Duration 
                    .ns = ns,
                    .application = application,
                    .output = output,
-                   .created = after(time),
-                   .last_created = after(time)});
+                   .owner = application,
+                   .last_owner = application});
 }
 
 api::Object object_of(const std::string& yaml) {
@@ -83,8 +83,9 @@ TEST_CASE("A full record keeps its newest failure, even if that is the largest")
 TEST_CASE("A namespace that was created again shows only its own part of a crash loop") {
   Report answer;
   add_entry(answer.items, crash("a", "till", 0s, "earlier"));
+  answer.items.front().owner = "gone";
   add_entry(answer.items, crash("a", "till", 10min, "later"));
-  const auto seen = entries_for({"a", after(5min), true}, "n", api::to_json(api::record::encode(answer)));
+  const auto seen = entries_for({"a", {{"till"}}, true}, "n", api::to_json(api::record::encode(answer)));
   CHECK(timeline_text(seen.value(), {}) == "2027-01-01 00:10:00  a/till: exited (node n)\n    | later\n");
 }
 
@@ -177,9 +178,9 @@ TEST_CASE("A reader gets only what the rights allow, and a node speaks only for 
       out += each.node + each.application + each.output + each.last_output + " ";
     return out;
   };
-  CHECK(seen({"", "", true, true}) == "noldsecret nnewsecretlater nother n ");
-  CHECK(seen({"", "", false, false}) == "nold nnew nother ");
-  CHECK(seen({"a", after(1h), true, false}) == "nnewsecretlater ");
+  CHECK(seen({"", {}, true, true}) == "noldsecret nnewsecretlater nother n ");
+  CHECK(seen({"", {}, false, false}) == "nold nnew nother ");
+  CHECK(seen({"a", {{"new"}}, true, false}) == "nnewsecretlater ");
   CHECK_FALSE(entries_for({}, "n", "[]").ok());
   answer.items.resize(2000);
   CHECK_FALSE(entries_for({}, "n", api::to_json(api::record::encode(answer))).ok());
@@ -188,15 +189,15 @@ TEST_CASE("A reader gets only what the rights allow, and a node speaks only for 
 TEST_CASE(
     "A pod of an earlier namespace shows nothing to the next one, whenever its node says that it failed") {
   Entry former = crash("a", "web", 3h, "secret");
-  former.created = former.last_created = after(0s);
+  former.owner = former.last_owner = "gone";
   const Entry present = crash("a", "web", 3h, "own");
   const auto seen = [](const std::vector<Entry>& failures) {
     Report answer;
     for (const Entry& each : failures) add_entry(answer.items, each);
     std::string out;
     const auto entries =
-        entries_for({"a", after(1h), true, false}, "n", api::to_json(api::record::encode(answer)));
-    for (const Entry& each : *entries) out += each.output + each.last_output + each.created;
+        entries_for({"a", {{"web"}}, true, false}, "n", api::to_json(api::record::encode(answer)));
+    for (const Entry& each : *entries) out += each.output + each.last_output + each.owner;
     return out;
   };
   CHECK(seen({former}).empty());
@@ -221,10 +222,11 @@ TEST_CASE("The name of a pod or a Job selects its application") {
 }
 
 TEST_CASE("A step of the clock moves only the entries since the start") {
-  Entries entries{crash("a", "earlier", 40 * 24h), crash("a", "since", 1min)};
-  shift_entries(entries, *rt::parse_time(after(0s)), *rt::parse_time(after(2min)), 41 * 24h);
-  CHECK(entries[0].time == after(40 * 24h));
-  CHECK(entries[1].until == after(41 * 24h + 1min));
+  Entries entries{crash("a", "earlier", 90s), crash("a", "since", 1min)};
+  entries[1].has_doubtful_time = true;
+  for (int repetition = 0; repetition < 2; ++repetition) shift_doubtful_entries(entries, 3h);
+  CHECK(entries[0].time == after(90s));
+  CHECK(entries[1].until == after(3h + 1min));
 }
 
 TEST_CASE("A pod belongs to the workload behind its controller") {

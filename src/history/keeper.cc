@@ -95,13 +95,14 @@ void Keeper::follow_clock() {
   const rt::WallTime believed = late_start_->first + (clock_.mono() - late_start_->second);
   const auto step = clock_.now() - believed;
   if (step < std::chrono::minutes(1)) return;
-  shift_entries(record_.entries, late_start_->first, believed, step);
+  shift_doubtful_entries(record_.entries, step);
   late_start_.reset();
   schedule_.note(Change::kNews);
 }
 
 Change Keeper::add(Entry entry) {
   follow_clock();
+  entry.has_doubtful_time = late_start_.has_value();
   if (!rt::parse_time(entry.time)) entry.time = rt::format_time(clock_.now());
   const Change change = add_entry(record_.entries, *bounded(std::move(entry)));
   schedule_.note(change);

@@ -21,7 +21,7 @@ std::size_t size_of(const Entry& entry) {
   const auto is_escaped = [](char c) { return c == '"' || c == '\\' || c == '\n' || c == '\t'; };
   for (const std::string* text :
        {&entry.node, &entry.ns, &entry.application, &entry.pod, &entry.container, &entry.image, &entry.what,
-        &entry.output, &entry.last_output, &entry.created, &entry.last_created})
+        &entry.output, &entry.last_output, &entry.owner, &entry.last_owner})
     out += text->size() + static_cast<std::size_t>(std::ranges::count_if(*text, is_escaped));
   return out;
 }
@@ -97,10 +97,9 @@ bool covers(const Entries& entries, const Entry& entry) {
   });
 }
 
-void shift_entries(Entries& entries, rt::WallTime first, rt::WallTime last, rt::Duration step) {
-  const std::string from = rt::format_time(first), to = rt::format_time(last);
+void shift_doubtful_entries(Entries& entries, rt::Duration step) {
   for (Entry& each : entries)
-    if (each.time >= from && each.until <= to)
+    if (std::exchange(each.has_doubtful_time, false))
       for (std::string* time : {&each.time, &each.until})
         *time = rt::format_time(*rt::parse_time(*time) + step);
 }

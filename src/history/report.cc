@@ -8,9 +8,13 @@
 namespace mk::history {
 namespace {
 
+bool is_own(const Reader& reader, const std::string& owner) {
+  return !reader.owners || reader.owners->contains(owner);
+}
+
 bool may_see(const Reader& reader, const Entry& entry) {
   if (entry.ns.empty()) return reader.may_read_machines;
-  return reader.ns.empty() || (entry.ns == reader.ns && entry.last_created >= reader.since);
+  return reader.ns.empty() || (entry.ns == reader.ns && is_own(reader, entry.last_owner));
 }
 
 }  // namespace
@@ -29,12 +33,12 @@ Result<Entries> entries_for(const Reader& reader, const std::string& node, std::
     if (!entry || entry->kind >= Kind::kWarning || !may_see(reader, *entry)) continue;
     entry->node = node;
     // Only the last occurrence is known to be of the present namespace.
-    if (!entry->ns.empty() && entry->created < reader.since) {
+    if (!entry->ns.empty() && !is_own(reader, entry->owner)) {
       entry->time = entry->until;
       entry->count = 1;
       entry->output = std::exchange(entry->last_output, "");
     }
-    entry->created = entry->last_created = "";
+    entry->owner = entry->last_owner = "";
     if (!reader.may_read_logs) entry->output = entry->last_output = "";
     out.push_back(std::move(*entry));
   }

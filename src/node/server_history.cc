@@ -54,8 +54,16 @@ rt::Task<Result<history::Reader>> ServerHistory::reader_of(const apiserver::Oper
   MK_CO_ASSIGN(out.may_read_logs, co_await may(call, "get", "pods", "log", out.ns));
   MK_CO_ASSIGN(out.may_read_machines, co_await may(call, "get", "nodes", "proxy", ""));
   if (out.ns.empty()) co_return out;
-  MK_CO_ASSIGN(const api::Object ns, co_await admin_.get(api::resources::kNamespaces, api::Key("", out.ns)));
-  out.since = api::corev1::Namespace(ns).metadata().creation_timestamp();
+  MK_CO_ASSIGN(const bool lists_all, co_await may(call, "list", "pods", "", ""));
+  MK_CO_ASSIGN(const bool reads_all, co_await may(call, "get", "pods", "log", ""));
+  if (lists_all && reads_all == out.may_read_logs) co_return out;
+  out.owners.emplace();
+  using namespace api::resources;
+  for (const api::Gvr& resource : {kPods, kReplicaSets, kStatefulSets, kDaemonSets, kJobs}) {
+    MK_CO_ASSIGN(const client::ObjectList all, co_await admin_.list(resource, out.ns, client::ListOptions()));
+    for (const api::Object& each : all.items)
+      out.owners->emplace(resource == kPods ? history::owner_of(each) : each.uid());
+  }
   co_return out;
 }
 

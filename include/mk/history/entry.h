@@ -45,8 +45,9 @@ struct Entry {
   std::string pod = {}, container = {}, image = {};
   // The container's last lines at the first occurrence, and at the last if they differ. They may be secret.
   std::string output = {}, last_output = {};
-  // When the pods of those two occurrences were created, by a server's clock. Only nodes tell servers these.
-  std::string created = {}, last_created = {};
+  // For those two occurrences, the uid of the pod's controller, or else its own. Only servers get them.
+  std::string owner = {}, last_owner = {};
+  bool has_doubtful_time = false;  // The clock of the present run is behind. It is not stored.
 
   bool operator==(const Entry&) const = default;
   static void fields(auto&& field) {
@@ -64,8 +65,8 @@ struct Entry {
     field("what", &Entry::what);
     field("output", &Entry::output);
     field("lastOutput", &Entry::last_output);
-    field("created", &Entry::created);
-    field("lastCreated", &Entry::last_created);
+    field("owner", &Entry::owner);
+    field("lastOwner", &Entry::last_owner);
   }
 };
 using Entries = std::vector<Entry>;
@@ -81,6 +82,7 @@ void fold_into(Entry& earlier, Entry entry);
 // The workload that a pod's controller belongs to, as far as their names tell: the Deployment of a
 // ReplicaSet, or the CronJob of a Job. A pod without a controller is its own application.
 std::string application_of(const api::Object& pod);
+std::string_view owner_of(const api::Object& pod);  // as in an Entry
 // "report" for the Job "report-29012345" of a CronJob; other names stay.
 std::string_view without_schedule(std::string_view job);
 

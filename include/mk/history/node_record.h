@@ -37,8 +37,7 @@ enum class Change : std::uint8_t { kRepetition, kNews };
 Change add_entry(Entries& entries, Entry entry);
 // Whether an entry about the same container covers the time of this one.
 bool covers(const Entries& entries, const Entry& entry);
-// Moves the entries that lie between those times, after a step of the clock.
-void shift_entries(Entries& entries, rt::WallTime first, rt::WallTime last, rt::Duration step);
+void shift_doubtful_entries(Entries& entries, rt::Duration step);  // after a step of the clock
 
 // Removes entries until the rest fits. Each is of the largest namespace, and is older than a week or else the
 // oldest of its largest application, so a noisy one loses its own. The machine counts as a namespace, and

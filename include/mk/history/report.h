@@ -1,5 +1,7 @@
 #pragma once
 
+#include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -26,8 +28,9 @@ struct Report {
 // What a reader may see.
 struct Reader {
   std::string ns = {};  // "": all namespaces
-  // When that namespace was created. The entries of earlier pods belong to another one of the same name.
-  std::string since = {};
+  // For a reader of only that namespace: the uids of its pods and their controllers. Any other entry may be
+  // of another namespace of the same name, which no clock can rule out.
+  std::optional<std::set<std::string, std::less<>>> owners = {};
   bool may_read_logs = false, may_read_machines = false;
 };
 

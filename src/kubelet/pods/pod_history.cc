@@ -8,23 +8,19 @@
 #include "pods/container_failure.h"
 #include "pods/pod_worker.h"
 #include "pods/termination_message.h"
-#include "view/static_pod.h"
 
 // What PodWorker adds to the node's history.
 namespace mk::kubelet {
 namespace {
 
-history::Entry history_entry(const api::Object& pod, rt::WallTime now, history::Kind kind, std::string what) {
-  // A static pod is root's, and has no time of its own.
-  const std::string_view given = api::corev1::Pod(pod).metadata().creation_timestamp();
-  const std::string created = is_static(pod) ? rt::format_time(now) : std::string(given);
+history::Entry history_entry(const api::Object& pod, history::Kind kind, std::string what) {
   return {.kind = kind,
           .what = std::move(what),
           .ns = std::string(pod.ns()),
           .application = history::application_of(pod),
           .pod = std::string(pod.name()),
-          .created = created,
-          .last_created = created};
+          .owner = std::string(history::owner_of(pod)),
+          .last_owner = std::string(history::owner_of(pod))};
 }
 
 bool must_keep_running(api::corev1::Pod pod, std::string_view name) {
@@ -43,8 +39,7 @@ bool must_keep_running(api::corev1::Pod pod, std::string_view name) {
 
 void PodWorker::record_eviction(const std::string& message) const {
   if (history::Keeper* keeper = context_.options.history)
-    keeper->add(
-        history_entry(pod(), context_.clock.now(), history::Kind::kEvicted, "a pod was evicted: " + message));
+    keeper->add(history_entry(pod(), history::Kind::kEvicted, "a pod was evicted: " + message));
 }
 
 rt::Task<> PodWorker::record_failures(const PodSnapshot& snapshot) {
@@ -57,7 +52,7 @@ rt::Task<> PodWorker::record_failures(const PodSnapshot& snapshot) {
         failure_of(status, run_of(status), is_adopted, must_keep_running(spec(), status.name));
     run_of(status).is_end_judged = !failure;
     if (!failure) continue;
-    auto entry = history_entry(pod(), context_.clock.now(), history::Kind::kContainerFailed,
+    auto entry = history_entry(pod(), history::Kind::kContainerFailed,
                                fmt::format("container {} {}", status.name, *failure));
     const auto named = status.annotations.find(kImageNameAnnotation);
     entry.image = named != status.annotations.end() ? std::string_view(named->second)

@@ -44,13 +44,14 @@ class Timeline(unittest.TestCase):
         eventually(lambda: shell(cluster, f"mk status | grep '{mine}/till .*tools.* 1 restart, '"), 40, "the restart")
         shell(cluster, f"""kubectl -n {mine} rollout status deployment till; kubectl -n {mine} set image deployment/till main=none
                            mk status | grep '{mine}/till .*tools'
-                           kubectl -n {mine} delete deployment till --cascade=foreground""")
+                           kubectl -n {mine} scale deployment till --replicas 0
+                           kubectl -n {mine} delete pods --all""")
         shown = shell(cluster, f"mk history -n {mine} deployment/till --since 1h").stdout
         self.assertRegex(shown, rf"{mine}/till: container main exited with code 3 \(image \S*tools\S*, pod till-\S+, node ")
         self.assertIn("\n    | ledger is corrupt^[[2J\n", shown)
         self.assertNotIn(other, shown)
         self.assertEqual(len(self.entries("ContainerFailed")), 2, "a pod that was told to stop has not failed")
-        self.assertEqual([each["namespace"] for each in self.entries("Rollout")], [other])
+        self.assertEqual(sorted(each["namespace"] for each in self.entries("Rollout")), sorted([mine, mine, other]))
         self.assertRegex(shell(cluster, "mk doctor", check=False).stdout, r"(?s)`mk history`.*ledger is corrupt")
         self.assertNotIn("ledger is corrupt", shell(cluster, "kubectl get events -A -o yaml; cat mk.log").stdout)
         self.assertEqual(self.record.stat().st_mode & 0o777, 0o600)
@@ -72,6 +73,11 @@ class Timeline(unittest.TestCase):
         self.assertIn(cluster.client(cluster.credentials().nobody()).request("GET", HISTORY).status, (401, 403))
         self.assertEqual(cluster.api.request("GET", HISTORY, headers={"Impersonate-User": "stranger"}).status, 403)
         self.assertEqual(cluster.api.request("DELETE", HISTORY).status, 405)
+
+        shell(cluster, f"kubectl delete namespace {mine}; kubectl create namespace {mine}")
+        (laptop.home / "next").write_text(shell(cluster, f"mk kubeconfig --name next --role view --namespace {mine}").stdout)
+        self.assertNotIn("till", laptop.shell("mk history --kubeconfig next").stdout)
+        self.assertIn("ledger is corrupt", shell(cluster, f"mk history {mine}/till").stdout)
 
     def test_the_doctor_notes_a_pod_that_is_older_than_its_secret(self) -> None:
         cluster = self.cluster
