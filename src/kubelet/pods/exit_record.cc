@@ -27,6 +27,10 @@ void save_exit_record(const std::string& logs, corev1::PodStatus status) {
   (void)host::replace_file(logs + kExitRecordName, status.json());
 }
 
+void sync_exit_record(const std::string& logs, corev1::PodStatus status) {
+  if (is_final(status)) (void)write_file(logs + kExitRecordName, status.json(), 0600);
+}
+
 Owned<corev1::PodStatus> load_exit_record(const std::string& logs) {
   auto status = Owned<corev1::PodStatus>::parse(read_file(logs + kExitRecordName).value_or(""));
   return is_final(status.view()) ? status : Owned<corev1::PodStatus>();

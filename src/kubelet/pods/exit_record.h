@@ -12,8 +12,9 @@ namespace mk::kubelet {
 // Whether the kubelet has nothing more to add: the phase is terminal, and nothing is reported to run.
 bool is_final(corev1::PodStatus status);
 
-// Both block. `logs` is the pod's directory of logs, with which the record is deleted.
+// These block. `logs` is the pod's directory of logs, with which the record is deleted.
 void save_exit_record(const std::string& logs, corev1::PodStatus status);
-Owned<corev1::PodStatus> load_exit_record(const std::string& logs);  // absent if there is none
+void sync_exit_record(const std::string& logs, corev1::PodStatus status);  // It also outlasts a power cut.
+Owned<corev1::PodStatus> load_exit_record(const std::string& logs);        // absent if there is none
 
 }  // namespace mk::kubelet

@@ -163,6 +163,11 @@ rt::Task<> PodWorker::signal_until_stopped(std::string id) {
 }
 
 rt::Task<PodStage> PodWorker::unmount_volumes() {
+  // No server may learn of the end before a reboot erases the runtime's records, and the work is done.
+  if (!failure_ && !must_stop() && !writer_.writes_mirror() && !final_status_.view()) {
+    auto save = [logs = paths().logs, status = current_status()] { sync_exit_record(logs, status.view()); };
+    co_await context_.pool.run(std::move(save));
+  }
   co_await writer_.flush();
   co_await volume_tasks_.stop();
   auto result = co_await volumes_.tear_down();
