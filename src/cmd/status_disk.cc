@@ -17,7 +17,8 @@
 namespace mk::cmd {
 namespace {
 
-Advice freeing_advice(kubelet::DiskPart part, const std::string& node) {
+// No command frees logs, because the deletion of a pod may take its volumes along.
+Advice freeing_advice(kubelet::DiskPart part) {
   switch (part) {
     case kubelet::DiskPart::kImages:
       return Advice::next_step(AdviceStep::on_machine("mk images prune"));
@@ -25,9 +26,6 @@ Advice freeing_advice(kubelet::DiskPart part, const std::string& node) {
       return Advice::next_step(AdviceStep::on_cluster("mk images remove NAME"));
     case kubelet::DiskPart::kTrash:
       return Advice::next_step(AdviceStep::on_cluster("mk volume purge ID"));
-    case kubelet::DiskPart::kLogs:
-      return Advice::next_step(AdviceStep::on_cluster(
-          "mk kubectl delete pods -A --field-selector status.phase=Succeeded,spec.nodeName={}", {node}));
     default:
       return {};
   }
@@ -53,7 +51,7 @@ void add_advice(kubelet::DiskReport& report, std::int64_t unused_pushed, const A
   for (kubelet::DiskUsage& disk : report.disks)
     for (kubelet::PartUse& each : disk.parts) {
       if (each.part == kubelet::DiskPart::kPushedImages) each.freeable = std::min(each.bytes, unused_pushed);
-      each.command = each.freeable > 0 ? render(freeing_advice(each.part, report.node), reader).command : "";
+      each.command = each.freeable > 0 ? render(freeing_advice(each.part), reader).command : "";
     }
 }
 

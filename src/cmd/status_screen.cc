@@ -134,18 +134,21 @@ std::string status_section(std::string_view title, std::string_view unknown, con
   return out;
 }
 
+std::string freeing_cell(const kubelet::PartUse& use) {
+  using enum kubelet::DiskPart;
+  if (use.part == kLogs && use.freeable > 0)
+    return fmt::format("mk frees {} of ended pods when the disk is short", size_text(use.freeable));
+  if (use.command.empty()) return "";
+  return fmt::format("`{}`{} frees up to {}{}", use.command, use.part == kImages ? " on this node" : "",
+                     size_text(use.freeable), use.part == kPushedImages ? " a day later" : "");
+}
+
 std::vector<Cells> disk_rows(const kubelet::DiskUsage& disk) {
   const auto sized = [](std::int64_t bytes) { return fmt::format("{:>8}", size_text(bytes)); };
   std::vector<Cells> out;
   std::int64_t others = std::max<std::int64_t>(disk.used, 0);
   for (const kubelet::PartUse& each : disk.parts) {
-    const bool is_of_node = each.part == kubelet::DiskPart::kImages;
-    out.push_back({std::string(api::record::name_of(each.part)), sized(each.bytes),
-                   each.command.empty()
-                       ? ""
-                       : fmt::format("`{}`{} frees up to {}{}", each.command,
-                                     is_of_node ? " on this node" : "", size_text(each.freeable),
-                                     each.part == kubelet::DiskPart::kPushedImages ? " a day later" : "")});
+    out.push_back({std::string(api::record::name_of(each.part)), sized(each.bytes), freeing_cell(each)});
     others -= std::clamp<std::int64_t>(each.bytes, 0, others);
   }
   out.push_back({"other files", sized(others)});

@@ -133,7 +133,7 @@ Findings examine_nodes(const Cluster& cluster) {
                             "if that machine is back in service")});
     if (api::condition_holds(node, "DiskPressure"))
       out.push_back({subject, "DiskPressure", "its disk is nearly full: pods are evicted and images removed",
-                     inspect_on("that machine", "df -h /var/lib/mk")});
+                     inspect("mk status --disk")});
     if (api::condition_holds(node, "MemoryPressure"))
       out.push_back({subject, "MemoryPressure", "it is low on memory: pods are evicted",
                      inspect("mk kubectl top pods -A --sort-by=memory")});

@@ -23,6 +23,7 @@
 #include "node/node_agent.h"
 #include "plugins/registry.h"
 #include "plugins/shown_dir.h"
+#include "pods/log_tails.h"
 #include "pods/node_cgroups.h"
 #include "pods/pod_manager.h"
 #include "pods/sysctls.h"
@@ -224,13 +225,21 @@ class NodeKubelet : public Kubelet {
     co_return ok();
   }
 
+  rt::Task<> drop_dead() {
+    co_await runtime_.containers->reclaim();
+    co_await images_->make_room();
+    std::vector<std::string> ended;
+    for (const api::Object& pod : pods_.all_ended()) ended.push_back(PodPaths(options_, pod).logs);
+    co_await context_.pool.run([ended = std::move(ended)] { std::ranges::for_each(ended, cut_to_tails); });
+  }
+
   void start_reclaiming(const KubeletSettings& settings) {
     images_ = std::make_unique<ImageCollector>(context_, pods_, settings);
     images_->start(group_);
     context_.before_pull = [this] { return images_->before_pull(); };
     context_.remove_unused_images = [this] { return images_->remove_unused(); };
-    EvictionManager::Hooks hooks{[this] { node_.want_status(); }, [this] { return images_->make_room(); }};
-    trash_.drop_images = hooks.drop_images;
+    EvictionManager::Hooks hooks{[this] { node_.want_status(); }, [this] { return drop_dead(); }};
+    trash_.drop_dead = hooks.drop_dead;
     eviction_ = std::make_unique<EvictionManager>(context_, pods_, settings, std::move(hooks));
     eviction_->start(group_);
   }

@@ -8,7 +8,9 @@
 #include <filesystem>
 #include <future>
 
+#include "mk/base/disk_space.h"
 #include "mk/base/files.h"
+#include "mk/base/saturating.h"
 #include "mk/base/sys.h"
 #include "mk/base/temp_dir.h"
 #include "mk/host/disk_use.h"
@@ -320,4 +322,12 @@ TEST_CASE("the trash gives up scratch data, then what has a better copy, and a d
   const Ids order{scratch, moved, outdated, deleted, replaced, moved_to_lost_node};
   REQUIRE(site.events.size() == order.size());
   for (std::size_t i = 0; i < order.size(); ++i) CHECK_THAT(site.events[i], Catch::Contains(order[i]));
+}
+
+TEST_CASE("a trash with few files does not give way for a great lack of inodes") {
+  Site site;
+  const std::string id = site.put([](auto& entry) { entry.inodes = 3; });
+  const auto room = disk_space(site.disk);
+  REQUIRE(site.trash.free_up(site.disk, 0, saturating_add(room->free_inodes, 1'000'000)).ok());
+  CHECK(site.ids() == Ids{id});
 }

@@ -47,10 +47,10 @@ bool empty_trash_for(const volumes::Trash& trash, const std::string& dir,
   return has_freed;
 }
 
-// The trash gives way before the node reports pressure, which would keep new pods away for minutes. Unused
-// images go before it, because a registry still has them.
+// The trash gives way before the node reports pressure, which would keep new pods away for minutes. What is
+// dead goes before it.
 rt::Task<Observations> read_signals_after_trash(Context& context, const std::vector<Threshold>& thresholds,
-                                                std::function<rt::Task<>()> drop_images) {
+                                                std::function<rt::Task<>()> drop_dead) {
   const auto read = [dir = context.options.data_dir] { return read_signals(dir); };
   for (bool may_free = true;;) {
     Observations seen = co_await context.pool.run(read);
@@ -64,7 +64,7 @@ rt::Task<Observations> read_signals_after_trash(Context& context, const std::vec
     auto has_trash = [trash = trash_of(context.options), dir = context.options.data_dir] {
       return trash.reclaimable(measured_directory(dir, Signal::kImageFs)) > 0;
     };
-    if (const auto drop = std::exchange(drop_images, nullptr);
+    if (const auto drop = std::exchange(drop_dead, nullptr);
         drop && (co_await rt::with_timeout(context.clock, kTrashPatience, context.pool.run(has_trash)))
                     .value_or(false)) {
       co_await drop();
@@ -120,7 +120,7 @@ rt::Task<> EvictionManager::run() {
 }
 
 rt::Task<Verdict> EvictionManager::observe() {
-  Observations seen = co_await read_signals_after_trash(context_, settings_.thresholds, hooks_.drop_images);
+  Observations seen = co_await read_signals_after_trash(context_, settings_.thresholds, hooks_.drop_dead);
   // The pods reach the limit of their cgroup before the node runs out, and an eviction is better than an OOM
   // kill.
   if (settings_.enforce_allocatable && settings_.reserved.memory > 0 && seen.contains(Signal::kMemory)) {
@@ -198,8 +198,7 @@ rt::Task<> EvictionManager::make_room() {
   const auto until = context_.clock.mono() + kDiscardPatience;
   while (std::ranges::any_of(pods_.workers(), is_leaving) && context_.clock.mono() < until)
     co_await context_.clock.sleep_for(kEndPoll);
-  co_await context_.runtime.containers->reclaim();
-  co_await hooks_.drop_images();
+  co_await hooks_.drop_dead();
 }
 
 std::vector<PodWorker*> EvictionManager::candidates() const {

@@ -20,7 +20,8 @@ class EvictionManager {
  public:
   struct Hooks {
     std::function<void()> pressure_changed;
-    std::function<rt::Task<>()> drop_images;  // those that nobody needs
+    std::function<rt::Task<>()>
+        drop_dead;  // ended containers, unused images, and the long logs of ended pods
   };
   EvictionManager(Context& context, PodManager& pods, KubeletSettings settings, Hooks hooks);
 

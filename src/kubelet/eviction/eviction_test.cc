@@ -48,7 +48,7 @@ struct ShortNode : PodsOnNode {
     EvictionManager::Hooks hooks{[this] { ++told; },
                                  [this]() -> rt::Task<> {
                                    ++rooms;
-                                   co_return;
+                                   return context.runtime.containers->reclaim();
                                  }};
     manager = std::make_unique<EvictionManager>(context, *pods, *settings, std::move(hooks));
   }

@@ -7,6 +7,7 @@
 #include "context/events.h"
 #include "eviction/pressure.h"
 #include "mk/base/log.h"
+#include "pods/image_puller.h"
 
 namespace mk::kubelet {
 
@@ -88,13 +89,9 @@ std::set<std::string> ImageCollector::look() {
 }
 
 std::set<std::string> ImageCollector::images_of_ended_pods() const {
-  std::set<std::string> names, out;
+  std::set<std::string> out;
   for (const api::Object& pod : pods_.all_ended())
-    for (const auto containers :
-         {corev1::Pod(pod).spec().init_containers(), corev1::Pod(pod).spec().containers()})
-      for (const auto container : containers) names.emplace(container.image());
-  for (const std::string& name : names)
-    if (const auto image = context_.runtime.images->find(name)) out.insert(image->id);
+    out.merge(images_named_by(corev1::Pod(pod), *context_.runtime.images));
   return out;
 }
 

@@ -100,6 +100,16 @@ rt::Task<std::optional<ImageInfo>> ImagePuller::find_accessible(api::Object pod,
 }
 
 // A tag may have moved since, through another pod's pull. The spec may also name another image by now.
+std::set<std::string> images_named_by(corev1::Pod pod, const ImageStore& images) {
+  std::set<std::string> out;
+  for (const auto& container : all_containers(pod))
+    for (const std::string_view name :
+         {container.spec.image(), reported_status(pod.status(), container.name()).image_id()})
+      if (const auto image = name.empty() ? std::nullopt : images.find(std::string(name)))
+        out.insert(image->id);
+  return out;
+}
+
 std::optional<ImageInfo> ImagePuller::find_last_run(const api::Object& pod, const std::string& container,
                                                     const std::string& image) const {
   const ImageStore& images = *context_.runtime.images;

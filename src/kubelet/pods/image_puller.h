@@ -1,5 +1,6 @@
 #pragma once
 
+#include <set>
 #include <string>
 #include <variant>
 
@@ -58,5 +59,8 @@ class ImagePuller {
 
 // The credentials of a kubernetes.io/dockerconfigjson or dockercfg Secret that fit an image's registry.
 std::vector<RegistryAuth> registry_auths(const api::Object& secret, std::string_view image);
+
+// The ids of the stored images that the pod's spec or status names. A pushed image is stored without its tag.
+std::set<std::string> images_named_by(corev1::Pod pod, const ImageStore& images);
 
 }  // namespace mk::kubelet

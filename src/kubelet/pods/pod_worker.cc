@@ -308,9 +308,7 @@ std::set<std::string> PodWorker::images_in_use() const {
   if (snapshot_)
     for (const auto& status : snapshot_->containers) out.insert(status.image_id);
   if (stopped()) return out;
-  for (const auto& container : all_containers(spec()))
-    if (const auto image = context_.runtime.images->find(std::string(container.spec.image())))
-      out.insert(image->id);
+  out.merge(images_named_by(spec(), *context_.runtime.images));
   return out;
 }
 

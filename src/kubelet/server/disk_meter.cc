@@ -15,6 +15,7 @@
 #include "mk/base/sys.h"
 #include "mk/host/disk_use.h"
 #include "mk/host/mount_table.h"
+#include "pods/log_tails.h"
 
 namespace mk::kubelet {
 namespace {
@@ -24,7 +25,7 @@ struct DiskSurvey {
   std::vector<std::pair<std::string, DiskPart>> directories;
   volumes::Trash trash;
   std::int64_t unused_image_bytes = 0;
-  std::vector<std::string> finished_logs = {};
+  std::vector<std::string> ended_logs = {};
 };
 
 // As disk_use(), without what is at or below the `others`. That also leaves out bind mounts of the same file
@@ -45,7 +46,7 @@ std::int64_t bytes_without(const std::string& path, const std::set<std::string>&
 std::int64_t freeable_bytes(const DiskSurvey& survey, DiskPart part, const std::string& path) {
   std::int64_t out = part == DiskPart::kImages ? survey.unused_image_bytes : 0;
   if (part == DiskPart::kLogs)
-    for (const std::string& each : survey.finished_logs) out += disk_use(each).bytes;
+    for (const std::string& each : survey.ended_logs) out += bytes_beyond_tails(each);
   if (part == DiskPart::kTrash)
     for (const volumes::TrashEntry& each : survey.trash.list(path))
       if (each.holder.empty()) out += each.bytes;
@@ -67,7 +68,8 @@ Result<DiskReport> measure_disks(DiskSurvey survey) {
     if (!space.ok() || !measured.insert(path).second) continue;
     const auto [index, is_new] = indexes.try_emplace(space->id, out.disks.size());
     if (is_new)
-      out.disks.push_back({path, space->size, space->used, space->free, space->inodes,
+      out.disks.push_back({part == DiskPart::kTrash ? path.substr(0, path.rfind('/')) : path, space->size,
+                           space->used, space->free, space->inodes,
                            std::min(space->free_inodes, space->inodes)});
     std::vector<PartUse>& parts = out.disks[index->second].parts;
     auto use = std::ranges::find(parts, part, &PartUse::part);
@@ -102,15 +104,7 @@ DiskSurvey survey_of(const Context& context, const PodManager& pods) {
   for (const PodWorker* worker : pods.workers()) in_use.merge(worker->images_in_use());
   for (const ImageInfo& image : context.runtime.images->list())
     if (!image.pinned && !in_use.contains(image.id)) out.unused_image_bytes += image.size;
-  // The command that frees the logs deletes all succeeded pods, and an ephemeral volume goes with its pod.
-  const auto is_ephemeral = [](corev1::Volume each) { return static_cast<bool>(each.ephemeral()); };
-  bool has_data = false;
-  for (const api::Object& pod : pods.all_ended()) {
-    if (corev1::Pod(pod).status().phase() != corev1::PodPhase::kSucceeded) continue;
-    out.finished_logs.push_back(PodPaths(options, pod).logs);
-    has_data = has_data || std::ranges::any_of(corev1::Pod(pod).spec().volumes(), is_ephemeral);
-  }
-  if (has_data) out.finished_logs.clear();
+  for (const api::Object& pod : pods.all_ended()) out.ended_logs.push_back(PodPaths(options, pod).logs);
   return out;
 }
 

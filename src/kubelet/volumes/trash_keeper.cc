@@ -65,9 +65,9 @@ rt::Task<> TrashKeeper::confirm_better_copies() {
 // A node that cannot start on its full disk never learns its pods, so the wait has a limit.
 rt::Task<> TrashKeeper::make_room_without_trash() {
   constexpr int kPatienceSeconds = 30;
-  for (int second = 0; !drop_images && second < kPatienceSeconds; ++second)
+  for (int second = 0; !drop_dead && second < kPatienceSeconds; ++second)
     co_await context_.clock.sleep_for(std::chrono::seconds(1));
-  if (drop_images) co_await drop_images();
+  if (drop_dead) co_await drop_dead();
 }
 
 rt::Task<> TrashKeeper::run() {

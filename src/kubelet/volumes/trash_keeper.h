@@ -18,8 +18,8 @@ class TrashKeeper {
   std::function<void(std::string)> notifier() const;
   rt::Task<> run();
 
-  // Deletes the unused images, which go before any entry on their disk. It is set once the pods are known.
-  std::function<rt::Task<>()> drop_images;
+  // Deletes what is dead, which goes before any entry on their disk. It is set once the pods are known.
+  std::function<rt::Task<>()> drop_dead;
 
  private:
   rt::Task<api::Object> find(api::Gvr resource, std::string name);

@@ -53,42 +53,37 @@ class DiskStatus(BackupCase):
         write_tarball(str(pathlib.Path(cluster.host.folder, "spare.tar")), [tools_image("example.com/spare:1", b"spare")])
         shell(cluster, "mk images push spare.tar; kubectl delete deployment/gone pvc/gone\n"
                        "kubectl run job --image example.com/spare:1 --restart Never --command -- seq 9999")
-        freeable = {"images", "pushed images", "trash", "logs"}
+        freeable = {"images", "pushed images", "trash"}
         eventually(lambda: {name for name, each in self.disk()[1].items() if "command" in each} == freeable, 60, "the advice")
         eventually(self.agrees, 40)
 
         before = self.disk()[1]
         for name in freeable - {"images"}:
             self.assertIn(" --kubeconfig /", before[name]["command"], "the shell's own cluster may be another one")
+        shell(cluster, "kubectl delete pod job")
         for name in sorted(freeable):
             shell(cluster, before[name]["command"].replace("NAME", "example.com/spare:1").replace("ID", "default/gone"))
         eventually(lambda: not any("command" in each for each in self.disk()[1].values()), 30, "nothing left to free")
-        for name in ("trash", "logs"):
-            eventually(lambda name=name: self.disk()[1][name]["bytes"] <= before[name]["bytes"] - before[name]["freeableBytes"])
+        eventually(lambda: self.disk()[1]["trash"]["bytes"] <= before["trash"]["bytes"] - before["trash"]["freeableBytes"])
 
-    def test_no_advice_deletes_an_ephemeral_volume_and_scarce_inodes_are_named(self) -> None:
+    def test_scarce_inodes_are_named(self) -> None:
         cluster = self.cluster
-        claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}}
-        volumes = [{"name": "out", "ephemeral": {"volumeClaimTemplate": {"spec": claim}}}]
-        pods = "/api/v1/namespaces/default/pods"
-        cluster.api.create(pods, fixture.pod("plain", ["seq", "9999"], None, {"restartPolicy": "Never"}))
-        eventually(lambda: "command" in self.disk()[1]["logs"], 60, "the advice for logs")
-        cluster.api.create(pods, fixture.pod("export", ["seq", "9999"], None, {"restartPolicy": "Never", "volumes": volumes},
-                                             volumeMounts=[{"name": "out", "mountPath": "/out"}]))
-        eventually(lambda: "command" not in self.disk()[1]["logs"], 60, "the end of that advice")
-
         self.assertNotIn("inodes", shell(cluster, "mk status --disk").stdout)
         shell(cluster, "mkdir data/many; cd data/many; seq $(($(df --output=itotal . | tail -1) * 85 / 100)) | xargs touch")
         percent = shell(cluster, "df --output=ipcent data | tail -1").stdout.strip().rstrip("%")
         for command in ("mk status", "mk status --disk"):
             self.assertIn(f"{percent} % of its inodes", shell(cluster, command, False).stdout)
 
-    def test_an_unused_image_goes_before_the_trash(self) -> None:
+    def test_an_unused_image_and_the_logs_of_an_ended_pod_go_before_the_trash(self) -> None:
         cluster = self.cluster
         archive = pathlib.Path(cluster.host.folder, "spare.tar")
         write_tarball(str(archive), [tools_image("example.com/spare:1", bytes(30 << 20))])
         shell(cluster, "mk images push spare.tar; kubectl run job --image example.com/spare:1 --restart Never --command -- true\n"
                        "kubectl wait --for=jsonpath={.status.phase}=Succeeded pod/job; kubectl delete pod job")
+        noisy = fixture.pod("noisy", ["sh", "-c", "seq 500000; exit 1"], None, {"restartPolicy": "Never"})
+        cluster.api.create("/api/v1/namespaces/default/pods", noisy)
+        eventually(lambda: self.disk()[1]["logs"]["freeableBytes"] > 10 << 20, 120, "the end of the noisy pod")
+        self.assertNotIn("command", self.disk()[1]["logs"], "the deletion of a pod may take a volume along")
         pod = self.run_app(cluster, "ledger")
         cluster.exec("default", pod, "sh", "-c", "head -c 50000000 /dev/zero > /ledger/file")
         shell(cluster, "kubectl delete deployment/ledger pvc/ledger")
@@ -96,5 +91,9 @@ class DiskStatus(BackupCase):
         self.assertGreater(self.du("agent/layers"), 60 << 20)
         shell(cluster, "set -- $(df -B1 --output=size,avail data | tail -1); fallocate -l $(($2 - $1 / 25)) data/fill")
         eventually(lambda: self.du("agent/layers") < 60 << 20, 60, "the deletion of the image")
+        eventually(lambda: self.du("agent/log/pods") < 1 << 20, 60, "the cut of the logs")
+        lines = [int(each) for each in shell(cluster, "kubectl logs noisy").stdout.split()]
+        self.assertEqual(lines[-1:], [500000])
+        self.assertEqual(lines, list(range(lines[0], 500001)))
         shell(cluster, "rm data/fill; mk volume undelete default/ledger")
         self.assertEqual(shell(cluster, f"stat -c %s {self.path(cluster, 'ledger')}/file").stdout, "50000000\n")

@@ -9,7 +9,10 @@ from pathlib import Path
 
 from lab import fixture
 from lab.cluster import Cluster, must_be_ready
+from lab.laboratory import tools_image
+from lab.manual import shell
 from lab.wait import eventually
+from oci_image import write_tarball
 
 FAILS_ONCE = ("if [ -e /state/ran ]; then echo second; echo all done > /dev/termination-log; "
               "else touch /state/ran; echo first; exit 3; fi")
@@ -61,6 +64,38 @@ class EndedPods(unittest.TestCase):
         self.assertTrue(self.find(f"{self.space}_job_*", *places))
         self.cluster.api.delete(self.pods + "/job")
         eventually(lambda: not self.find(f"{self.space}_job_*", *places), 30, "the removal of the logs")
+
+    def test_a_reboot_without_a_server_repeats_no_work_and_keeps_a_pushed_image(self):
+        cluster = Cluster(fixture.lab, "away").start().with_node()
+        self.addCleanup(cluster.host.end)
+        collects_all = ("image-gc-high-threshold=1", "image-gc-low-threshold=0", "minimum-image-ttl-duration=1s")
+        agent = cluster.join(flags=[word for each in collects_all for word in ("--kubelet-arg", each)])
+        self.addCleanup(agent.host.end)
+        write_tarball(cluster.host.folder + "/web.tar", [tools_image("example.com/web:1", b"web")])
+        shell(cluster, "mk images push web.tar")
+        marks = Path(agent.host.folder, "marks")
+        marks.mkdir()
+        for name, policy, work, image in (
+                ("pay", "OnFailure", "until [ -e /marks/go ]; do sleep 1; done", {}),
+                ("web", "Always", "exec serve", {"image": "example.com/web:1", "imagePullPolicy": "IfNotPresent"})):
+            spec = {"restartPolicy": policy, "nodeName": agent.host.name,
+                    "volumes": [{"name": "marks", "hostPath": {"path": str(marks)}}]}
+            cluster.api.create("/api/v1/namespaces/default/pods", fixture.pod(
+                name, ["sh", "-c", f"echo run >> /marks/{name}; {work}"], None, spec,
+                volumeMounts=[{"name": "marks", "mountPath": "/marks"}], **image))
+            eventually(lambda name=name: must_be_ready(cluster.pod("default", name)), 60, name)
+        token = cluster.token()
+        cluster.token = lambda: token
+        cluster.stop()
+        (marks / "go").touch()
+        eventually(lambda: list(Path(agent.data).glob("agent/log/pods/default_pay_*/.status")), 30, "the exit record")
+        agent.process.stop()
+        agent.host.reboot(fixture.lab)
+        agent.start()
+        eventually(lambda: (marks / "web").read_text() == "run\n" * 2, 90, "the second start of the pushed image")
+        cluster.start()
+        eventually(lambda: cluster.pod("default", "pay")["status"]["phase"] == "Succeeded", 90, "the report of the end")
+        self.assertEqual((marks / "pay").read_text(), "run\n")
 
     @fixture.long
     def test_a_small_node_holds_as_many_as_the_cluster_keeps(self):
