@@ -66,8 +66,9 @@ and of [`mk devices`](devices.md).
 ## Long commands
 
 On a terminal, a long command shows its activity and the elapsed time on standard error. After Ctrl-C, run it again. Work that the
-server does for `mk backup` or `mk volume move` continues without the command, and a repeated command waits for it. A move, a restore of
-volumes and an undelete watch their [VolumeOperations](storage.md#volume-operations), and wait up to two minutes for a server that restarts.
+server does for `mk backup` or `mk volume move` continues without the command, and a repeated command waits for it.
+A move, a restore of volumes and an undelete watch their [VolumeOperations](storage.md#volume-operations).
+They wait up to two minutes for a server that restarts.
 """
 
 

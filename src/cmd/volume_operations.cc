@@ -71,7 +71,7 @@ void print_moved(const api::Json& result, const mk::volumes::OperationSpec& spec
 Result<api::Json> carry_out(const KubeconfigChoice& kubeconfig, const mk::volumes::OperationSpec& spec,
                             bool is_dry_run) {
   const std::string verb = std::string(is_dry_run ? "plan-" : "") + backup::kOperationVerb;
-  const auto answer = run_backup_job(kubeconfig, verb, api::record::encode(spec).get_object());
+  auto answer = run_backup_job(kubeconfig, verb, api::record::encode(spec).get_object());
   if (!answer.ok()) return explain_unknown_verb(answer.error());
   if (is_dry_run) return answer;
   MK_ASSIGN(const auto started, api::record::decode<backup::StartedOperations>(*answer));

@@ -237,7 +237,8 @@ class ExistingNamespace(ObjectCase):
         eventually(lambda: cluster.api.get(at("services") + "/web")["status"]["loadBalancer"].get("ingress"))
         shell(cluster, "kubectl delete namespace shop; kubectl create service loadbalancer other --tcp=8088:80")
         eventually(lambda: cluster.api.get(at("services", "default") + "/other")["status"]["loadBalancer"].get("ingress"))
-        self.assert_results(self.restore(cluster, exit_code=1), {"services/web": "missing: the Service default/other has its port 8088"})
+        self.assert_results(self.restore(cluster, exit_code=1),
+                            {"services/web": "missing: the Service default/other has its port 8088"})
 
     @long
     def test_claims_of_two_times_need_consent(self):
