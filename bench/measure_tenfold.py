@@ -45,9 +45,10 @@ def run(bench: Any) -> None:
     cluster = clusters.ready_cluster(bench, "tenfold", FLAGS)
     small = 3 if bench.quick else 30
     measure(cluster, small)  # The first pod unpacks the image.
-    runs = [{count: measure(cluster, count) for count in (small, 10 * small)} for _ in range(bench.runs)]
+    # The kernel frees the namespaces of deleted pods later, so the small runs come first.
+    runs = {count: [measure(cluster, count) for _ in range(bench.runs)] for count in (small, 10 * small)}
     for index, work in enumerate(("start", "deletion")):
-        seconds = {count: statistics.median(each[count][index] for each in runs) for count in runs[0]}
+        seconds = {count: statistics.median(each[index] for each in results) for count, results in runs.items()}
         for count, value in seconds.items():
             bench.report.add(f"{work} of {count} pods: processor time", "s", value)
         bench.report.add(f"{work} of ten times the pods / the small number", "times", seconds[10 * small] / seconds[small])

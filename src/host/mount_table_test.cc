@@ -2,7 +2,9 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <catch2/catch.hpp>
+#include <future>
 #include <random>
 
 using namespace mk::host;
@@ -34,4 +36,17 @@ TEST_CASE("every mount point returns from the kernel's escapes") {
     REQUIRE(table.size() == 1);
     REQUIRE(table[0].point == point);
   }
+}
+
+TEST_CASE("threads that share their reads of the table each get the mounts near their own path") {
+  const auto always_finds = [](const std::string& point) {
+    for (int round = 0; round < 200; ++round)
+      if (std::ranges::count(read_mounts_near(point).value(), point, &MountEntry::point) == 0) return false;
+    return true;
+  };
+  std::vector<std::future<bool>> found;
+  for (const char* point : {"/proc", "/", "/proc", "/"})
+    found.push_back(std::async(std::launch::async, always_finds, point));
+  for (auto& each : found) CHECK(each.get());
+  CHECK(read_mounts_near("/no such/mount-point").value().empty());
 }

@@ -129,7 +129,7 @@ bool is_mounted_at(const std::string& path) {
 }
 
 Result<std::vector<std::string>> mounted_below(const std::string& path) {
-  MK_ASSIGN(auto table, read_mount_table());
+  MK_ASSIGN(auto table, read_mounts_near(path));
   std::vector<std::string> points;
   for (MountEntry& each : table)
     if (each.point == path || is_below(each.point, path)) points.push_back(std::move(each.point));

@@ -19,9 +19,11 @@ struct MountEntry {
   bool shared = false, slave = false;
 };
 
-// The latest mount comes last. Malformed lines are left out.
-std::vector<MountEntry> parse_mount_table(std::string_view text);
+// The latest mount comes last. Malformed lines are left out, and so are those without `part`.
+std::vector<MountEntry> parse_mount_table(std::string_view text, std::string_view part = "");
 Result<std::vector<MountEntry>> read_mount_table(const std::string& path = kOwnMountTable);
+// The own mounts at and below the path, among some others.
+Result<std::vector<MountEntry>> read_mounts_near(std::string_view path);
 
 // The table has blanks and backslashes as octal escapes.
 std::string unescape_mount_field(std::string_view field);
