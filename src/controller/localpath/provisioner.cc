@@ -10,6 +10,7 @@
 #include "mk/api/editors/storagev1.h"
 #include "mk/api/node_ready.h"
 #include "mk/api/places.h"
+#include "mk/api/pods.h"
 #include "mk/api/resource.h"
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_hold.h"
@@ -88,9 +89,16 @@ rt::Task<Result<void>> LocalPathProvisioner::reconcile(api::Key key) {
 
 // An owner who takes an ephemeral claim from its pod wants its data, so the trash must keep that.
 rt::Task<Result<void>> LocalPathProvisioner::unmark_lasting(Object volume, Object claim) {
-  if (!volume || volume.annotation(volumes::kEphemeralMark) != claim.uid() ||
-      volumes::is_ephemeral_claim(claim))
-    co_return ok();
+  if (!volume || volume.annotation(volumes::kEphemeralMark) != claim.uid()) co_return ok();
+  if (volumes::is_ephemeral_claim(claim)) {
+    // A pod may also own an ordinary claim whose name begins with its own.
+    const api::Key owner(std::string(claim.ns()),
+                         std::string(api::controller_of(api::metadata_of(claim)).name()));
+    const Object pod = pods_.get(owner);
+    if (!pod) co_return ok();
+    for (const corev1::Volume each : corev1::Pod(pod).spec().volumes())
+      if (each.ephemeral() && claim_of_volume(pod.name(), each) == claim.name()) co_return ok();
+  }
   co_return co_await unmark(volume, volumes::kEphemeralMark);
 }
 

@@ -54,6 +54,22 @@ class Trash(TrashCase):
         cluster.mk_kubectl("delete", "pod/build", "pvc/build-out")
         eventually(lambda: not scratch.exists() and claims(cluster) == ["build-out"], 60, "the trash")
 
+    def test_an_ordinary_claim_goes_to_the_trash_although_a_pod_owns_it(self):
+        cluster = self.cluster().start().with_node()
+        pod = cluster.api.create("/api/v1/namespaces/default/pods", fixture.pod("export", ["sleep", "600"], spec={
+            "terminationGracePeriodSeconds": 0,
+            "volumes": [{"name": "results", "persistentVolumeClaim": {"claimName": "export-results"}}]},
+            volumeMounts=[{"name": "results", "mountPath": "/results"}]))
+        owner = {"apiVersion": "v1", "kind": "Pod", "name": "export", "uid": pod["metadata"]["uid"], "controller": True}
+        cluster.api.create("/api/v1/namespaces/default/persistentvolumeclaims", {
+            "metadata": {"name": "export-results", "ownerReferences": [owner]},
+            "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}})
+        cluster.mk_kubectl("wait", "--for=condition=Ready", "pod/export", "--timeout=60s")
+        (self.path(cluster, "export-results") / "file").write_text("result")
+        eventually(lambda: "mk.io/ephemeral" not in self.volume(cluster, "export-results")["metadata"]["annotations"])
+        cluster.mk_kubectl("delete", "pod/export")
+        eventually(lambda: claims(cluster) == ["export-results"], 60, "the trash")
+
     def test_a_deleted_claim_takes_no_snapshots_and_no_host_path_along(self):
         cluster = self.cluster().start().with_node()
         for name in ("nas", "scans"):
