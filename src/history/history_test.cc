@@ -229,6 +229,11 @@ TEST_CASE("A step of the clock moves only the entries since the start") {
   CHECK(entries[1].until == after(3h + 1min));
 }
 
+TEST_CASE("The doctor quotes the first failure of an application, which often causes the later ones") {
+  const Entries entries{crash("a", "till", 0s, "corrupt"), crash("a", "till", 1min, "stale lock", "failed")};
+  CHECK(failures_text(entries, {}).ends_with("its log ended with \"corrupt\"\n"));
+}
+
 TEST_CASE("A pod belongs to the workload behind its controller") {
   const auto of = [](const std::string& kind, const std::string& name) {
     return application_of(

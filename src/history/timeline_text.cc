@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <ranges>
 #include <set>
 
 #include "mk/base/strings.h"
@@ -69,13 +68,13 @@ std::string failures_text(const Entries& entries, const api::TimeZone& zone) {
   constexpr std::size_t kShownMax = 5, kQuotedBytesMax = 200;
   std::set<std::string> subjects;
   std::vector<std::string> lines;
-  for (const Entry& each : std::views::reverse(entries)) {
-    if (lines.size() == kShownMax) break;
+  for (const Entry& each : entries) {
     if (!is_failure(each) || !subjects.insert(subject_of(each)).second) continue;
     const std::string_view last = std::string_view(each.output).substr(each.output.rfind('\n') + 1);
     const std::string quoted =
         last.empty() ? "" : fmt::format("; its log ended with \"{}\"", utf8_head(last, kQuotedBytesMax));
-    lines.insert(lines.begin(), fmt::format("  {}{}\n", headline(each, zone), quoted));
+    lines.push_back(fmt::format("  {}{}\n", headline(each, zone), quoted));
+    if (lines.size() > kShownMax) lines.erase(lines.begin());
   }
   return join(lines, "");
 }
