@@ -184,6 +184,8 @@ class Mishaps(AgentCase):
         self.back_up(self.cluster)
         self.script("exit 0", "restore")
         self.assertIn("has not brought back ledger", self.refusal(self.cluster, "mk backup check"))
+        self.script('real "$@"; exit', "restore")
+        shell(self.cluster, "mk backup check")  # Only a sample that passes ends that damage.
         self.script("echo 'write: no space left on device' >&2; exit 1", "restore")
         shell(self.cluster, "mk backup check")
         self.script("exit 0", "restore")
