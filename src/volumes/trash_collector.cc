@@ -143,12 +143,13 @@ Result<void> Trash::set_better_copies(const std::vector<std::string>& ids) const
 }
 
 Result<Trash::Freed> Trash::free_up(const std::string& path, std::int64_t bytes, std::int64_t inodes) const {
-  // A trash with few files is not what has used up the inodes.
-  std::int64_t own_inodes = 0;
-  for (const TrashEntry& entry : list(path)) own_inodes = saturating_add(own_inodes, entry.inodes);
-  if (own_inodes < (inodes - std::min(inodes, disk_space(existing_part(path)).value_or({}).free_inodes)) / 10)
-    inodes = 0;
   const std::string disk = existing_part(path);
+  // A trash with few files is not what has used up the inodes.
+  if (const std::int64_t lacking = inodes - disk_space(disk).value_or({}).free_inodes; lacking > 0) {
+    std::int64_t own_inodes = 0;
+    for (const TrashEntry& entry : list(path)) own_inodes = saturating_add(own_inodes, entry.inodes);
+    if (own_inodes < lacking / 10) inodes = 0;
+  }
   const auto turn = deletion_turn(disk);
   MK_ASSIGN(const DiskSpace before, disk_space(disk));
   Freed out;

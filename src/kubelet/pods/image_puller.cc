@@ -99,7 +99,6 @@ rt::Task<std::optional<ImageInfo>> ImagePuller::find_accessible(api::Object pod,
   co_return images.find_for_pod(image, auths);
 }
 
-// A tag may have moved since, through another pod's pull. The spec may also name another image by now.
 std::set<std::string> images_named_by(corev1::Pod pod, const ImageStore& images) {
   std::set<std::string> out;
   for (const auto& container : all_containers(pod))
@@ -110,6 +109,7 @@ std::set<std::string> images_named_by(corev1::Pod pod, const ImageStore& images)
   return out;
 }
 
+// A tag may have moved since, through another pod's pull. The spec may also name another image by now.
 std::optional<ImageInfo> ImagePuller::find_last_run(const api::Object& pod, const std::string& container,
                                                     const std::string& image) const {
   const ImageStore& images = *context_.runtime.images;
