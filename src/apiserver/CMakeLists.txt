@@ -9,6 +9,7 @@ mk_room(apiserver FLOOR 4 USES base rt api cel pki store net netlink client quor
     strategies/service_families.cc strategies/service_ports.cc
     # CEL, and the schemas of custom resources
     strategies/cel_rules.cc strategies/definition_strategy.cc strategies/definition_validation.cc admission/policies
+    admission/undone_push.cc
     # Messages to webhooks, configuration files and JWTs
     admission/webhooks admission/request.cc admission/image_policy.cc admission/plugin_options.cc admission/pod_security/options.cc
     auth/authorization_webhooks.cc auth/service_account_tokens.cc auth/token_issuer.cc)

@@ -54,6 +54,7 @@ class Pusher {
   Result<void> connect(const KubeconfigChoice& kubeconfig);
   // Repeats all steps after a failure that may pass, for as long as the server keeps accepting more.
   Result<PushResult> push(const ImageToPush& image, const std::string& name);
+  Result<runtime::PushedImage> give_name(const std::vector<std::string>& manifests, const std::string& name);
   void warn(const std::string& text);
 
  private:
@@ -61,7 +62,6 @@ class Pusher {
                         const char* type = "application/json");
   Result<std::vector<std::int64_t>> reserve(const ImageToPush& image);
   Result<void> upload(const ImageToPush& image);
-  Result<runtime::PushedImage> attempt(const ImageToPush& image, const std::string& name);
   void show(const std::string& text);
 
   rt::Loop loop_;
@@ -151,9 +151,9 @@ Result<void> Pusher::upload(const ImageToPush& image) {
   return ok();
 }
 
-Result<runtime::PushedImage> Pusher::attempt(const ImageToPush& image, const std::string& name) {
-  MK_TRY(upload(image));
-  const std::string request = api::to_json(api::JsonObject{{"manifests", api::texts(image.manifests)}});
+Result<runtime::PushedImage> Pusher::give_name(const std::vector<std::string>& manifests,
+                                               const std::string& name) {
+  const std::string request = api::to_json(api::JsonObject{{"manifests", api::texts(manifests)}});
   for (;; advanced_at_ = clock_->mono()) {
     MK_ASSIGN(const api::Json answer, ask("PUT", "/names/" + name, request));
     if (!api::flag(answer, "copying")) {
@@ -169,7 +169,8 @@ Result<PushResult> Pusher::push(const ImageToPush& image, const std::string& nam
   sent_ = furthest_ = 0;
   advanced_at_ = clock_->mono();
   for (;; std::this_thread::sleep_for(std::chrono::seconds(1))) {
-    auto pushed = attempt(image, name);
+    const auto uploaded = upload(image);
+    auto pushed = uploaded.ok() ? give_name(image.manifests, name) : uploaded.error();
     progress_.reset();
     if (pushed.ok()) return PushResult{std::move(*pushed), sent_};
     if (!may_succeed_later(pushed.error())) return std::move(pushed).error().wrap(name);
@@ -183,6 +184,24 @@ Result<PushResult> Pusher::push(const ImageToPush& image, const std::string& nam
 std::string scratch_directory() {
   const char* chosen = std::getenv("TMPDIR");
   return chosen != nullptr && *chosen != '\0' ? chosen : "/var/tmp";
+}
+
+Result<void> remove_earlier_version(const KubeconfigChoice& kubeconfig, const std::string& version) {
+  MK_ASSIGN(const auto objects, list_objects(kubeconfig, kPushedNames));
+  for (const api::Object& object : objects) {
+    auto image = runtime::read_pushed_image(object);
+    if (!image.ok()) continue;
+    const auto is_it = [&](const runtime::PushedVersion& each) {
+      return runtime::version_name({each, image->image}) == version;
+    };
+    if (std::erase_if(image->earlier, is_it) == 0) continue;
+    const api::JsonObject patch{
+        {"metadata", api::JsonObject{{"resourceVersion", api::text(object.resource_version())}}},
+        {"spec", api::JsonObject{{"earlier", api::record::encode(image->earlier)}}}};
+    MK_TRY(ask_server(kubeconfig, Question{"PATCH", fmt::format("{}/{}", kPushedNames, object.name()),
+                                           api::to_json(patch)}));
+  }
+  return ok();
 }
 
 }  // namespace
@@ -244,6 +263,25 @@ Result<void> have_images_copied(const KubeconfigChoice& kubeconfig, const std::v
   return ok();
 }
 
+Result<runtime::PushedImage> revert_pushed_name(const KubeconfigChoice& kubeconfig, const std::string& name,
+                                                const std::string& id) {
+  MK_ASSIGN(const runtime::Reference reference, runtime::parse_reference(name));
+  MK_ASSIGN(const auto images, list_pushed_images(kubeconfig, 60));
+  const auto image =
+      std::ranges::find(images, runtime::pushed_name(reference).str(), &runtime::PushedImage::image);
+  if (image == images.end()) return Error(Reason::kNotFound, "the cluster has no pushed image " + name);
+  const auto version = std::ranges::find_if(image->earlier, [&id](const runtime::PushedVersion& each) {
+    return each.manifests.front().starts_with(id.starts_with("sha256:") ? id : "sha256:" + id);
+  });
+  if (version == image->earlier.end())
+    return Error(Reason::kNotFound,
+                 fmt::format("{} has no earlier version{}; `mk images list` shows the versions", name,
+                             id.empty() ? "" : " " + id));
+  Pusher pusher;
+  MK_TRY(pusher.connect(kubeconfig));
+  return pusher.give_name(version->manifests, image->image);
+}
+
 Result<std::vector<runtime::PushedImage>> list_pushed_images(const KubeconfigChoice& kubeconfig,
                                                              int patience_seconds) {
   MK_TRY(read_kubeconfig(kubeconfig));
@@ -252,22 +290,12 @@ Result<std::vector<runtime::PushedImage>> list_pushed_images(const KubeconfigCho
   if (!listed.ok()) return listed.error().is(Reason::kNotFound) ? Result<decltype(out)>(out) : listed.error();
   for (const api::Json& each : api::list(*listed, "items"))
     if (auto image = runtime::read_pushed_image(api::Object(each)); image.ok())
-      out.push_back(std::move(*image));
+      std::ranges::move(runtime::with_earlier_versions(*image), std::back_inserter(out));
   return out;
 }
 
 Result<void> remove_pushed_image(const KubeconfigChoice& kubeconfig, const runtime::PushedImage& image) {
-  MK_ASSIGN(
-      const api::Json pods,
-      ask_server(
-          kubeconfig,
-          Question{"GET", "/api/v1/pods?fieldSelector=status.phase!%3DSucceeded,status.phase!%3DFailed"}));
-  for (const api::Json& pod : api::list(pods, "items"))
-    if (std::ranges::any_of(runtime::images_of_pod(pod),
-                            [&image](const auto& each) { return runtime::is_pushed_as(image, each); }))
-      return Error(Reason::kConflict,
-                   fmt::format("the pod {}/{} uses it; delete the pods that use it first",
-                               api::str(pod, "metadata.namespace"), api::str(pod, "metadata.name")));
+  if (image.image == runtime::version_name(image)) return remove_earlier_version(kubeconfig, image.image);
   MK_TRY(ask_server(kubeconfig, Question{"DELETE", fmt::format("{}/{}", kPushedNames,
                                                                runtime::pushed_object_name(image.image))}));
   return ok();

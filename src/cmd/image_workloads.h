@@ -6,7 +6,7 @@
 namespace mk::cmd {
 
 // Without its pushed image, a workload's next pod would ask a registry, where a stranger may own the name.
-// kConflict: a workload names the image, even if it has no pod at present.
+// kConflict: a pod or a workload names the image, even a workload that has no pod at present.
 Result<void> check_no_workload_names(const KubeconfigChoice& kubeconfig, const runtime::PushedImage& image);
 
 // The sum of the sizes of the pushed images that no workload and no unfinished pod names.

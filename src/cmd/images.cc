@@ -49,7 +49,7 @@ runtime::ImageInfo info_of(const runtime::PushedImage& image) {
   out.id = image.manifests.front();
   out.names = {terminal_text(image.image)};
   for (const std::string& digest : image.manifests)
-    out.digests.push_back(image.image.substr(0, image.image.rfind(':')) + "@" + digest);
+    out.digests.push_back(runtime::version_name({{{digest}}, image.image}));
   out.size = image.bytes;
   out.pinned = out.is_pushed = true;
   out.platform = join(image.platforms, ",");
@@ -87,7 +87,13 @@ class ImageOutput {
     changed("pushed", info_of(result.image),
             human_size(result.image.bytes) + ", of which " + human_size(result.sent_bytes) + " were sent");
     items_.back().get_object()["sentBytes"] = result.sent_bytes;
+    if (!is_json_) std::printf("  version %s\n", terminal_text(result.version()).c_str());
     std::fflush(stdout);
+  }
+
+  void reverted(const runtime::PushedImage& image) {
+    changed("reverted", info_of(image), "now " + short_image_id(info_of(image)));
+    if (!is_json_) std::puts("Running pods keep their image until `kubectl rollout restart` replaces them.");
   }
 
   void removed(const runtime::ImageInfo& image) { changed("removed", image, short_image_id(image)); }
@@ -117,7 +123,9 @@ class ImageOutput {
                                      {"size", image.size},
                                      {"pinned", image.pinned},
                                      {"platform", api::text(image.platform)}});
-    if (is_pushed_name(image)) items_.back().get_object()["pushed"] = true;
+    if (!is_pushed_name(image)) return;
+    items_.back().get_object()["pushed"] = true;
+    items_.back().get_object()["version"] = api::text(image.digests.front());
   }
 
   const bool is_json_;
@@ -229,9 +237,8 @@ void remove_pushed_names(const KubeconfigChoice& kubeconfig, const std::vector<r
       const std::string& id = image.manifests.front();
       const bool has_id =
           word == id || (word.size() >= kPrefixMin && id.substr(id.find(':') + 1).starts_with(word));
-      if (!has_id &&
-          !(reference.ok() && reference->digest.empty() && runtime::is_pushed_as(image, *reference)))
-        continue;
+      const bool has_name = reference.ok() && runtime::pushed_name(*reference).str() == image.image;
+      if (!has_id && !has_name) continue;
       is_pushed = true;
       auto removed = check_no_workload_names(kubeconfig, image);
       if (removed.ok()) removed = remove_pushed_image(kubeconfig, image);
@@ -266,11 +273,26 @@ void leave_out_pushed_names(const AdminFlags& flags, std::vector<std::string>& n
   });
 }
 
-int push_from(const AdminFlags& flags, const std::string& path, const std::string& name, ImageOutput& out) {
-  const auto pushed = push_images(flags.kubeconfig(), path, name, [&out](const Result<PushResult>& each) {
-    each.ok() ? out.pushed(*each) : out.fail(each.error().message());
-  });
+int push_from(const AdminFlags& flags, const Invocation& call, const std::string& name, bool is_quiet,
+              ImageOutput& out) {
+  if (is_quiet && call.is_json) return refuse_usage("images", "give only one of --quiet and -o json");
+  const auto pushed =
+      push_images(flags.kubeconfig(), call.operands[0], name, [&](const Result<PushResult>& each) {
+        if (!each.ok())
+          out.fail(each.error().message());
+        else if (is_quiet)
+          std::puts(terminal_text(each->version()).c_str());
+        else
+          out.pushed(*each);
+      });
   if (!pushed.ok()) out.fail(pushed.error().message());
+  return out.finish();
+}
+
+int revert_name(const AdminFlags& flags, const std::vector<std::string>& operands, ImageOutput& out) {
+  const auto image =
+      revert_pushed_name(flags.kubeconfig(), operands[0], operands.size() > 1 ? operands[1] : "");
+  image.ok() ? out.reverted(*image) : out.fail(image.error().message());
   return out.finish();
 }
 
@@ -293,6 +315,8 @@ int images(std::vector<std::string> arguments) {
   AdminFlags flags;
   std::string name;
   flags.flags().text("name", name, "name for the image, instead of those in the archive");
+  bool is_quiet = false;
+  flags.flags().boolean("quiet", is_quiet, "with push: print only the name of each pushed version");
   ImageRemovalRequest removal;
   flags.flags().boolean("all", removal.includes_imported,
                         "with prune: also remove imported images, which may be in no registry");
@@ -300,7 +324,8 @@ int images(std::vector<std::string> arguments) {
   if (call.exit_code) return *call.exit_code;
   const std::string& verb = call.subcommand;
   ImageOutput out(call.is_json);
-  if (verb == "push") return push_from(flags, call.operands[0], name, out);
+  if (verb == "push") return push_from(flags, call, name, is_quiet, out);
+  if (verb == "revert") return revert_name(flags, call.operands, out);
   if (verb != "list" && verb != "remove" && flags.names_cluster())
     return refuse_usage("images", verb + " takes no --kubeconfig");
   removal.words = call.operands;

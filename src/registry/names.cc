@@ -9,6 +9,7 @@
 #include "mk/api/resource.h"
 #include "mk/api/views/corev1.h"
 #include "mk/base/strings.h"
+#include "mk/registry/workloads.h"
 
 namespace mk::registry {
 namespace {
@@ -16,6 +17,21 @@ namespace {
 std::string some_of(const std::vector<std::string>& nodes) {
   return nodes.size() == 1 ? "node " + nodes.front()
                            : fmt::format("node {} and {} more", nodes.front(), nodes.size() - 1);
+}
+
+// Returns the workloads' references to versions of the repository.
+rt::Task<Result<std::vector<runtime::Reference>>> versions_in_use(client::Client& admin,
+                                                                  runtime::PushedImage image) {
+  std::vector<runtime::Reference> out;
+  for (const WorkloadKind& kind : workload_kinds()) {
+    MK_CO_ASSIGN(auto workloads, co_await admin.list(kind.resource, "", client::ListOptions()));
+    for (api::Object& each : workloads.items) {
+      MK_CO_ASSIGN(const auto named, images_of(kind, std::exchange(each, {})));
+      for (const runtime::Reference& reference : named)
+        if (runtime::is_pushed_as(image, reference)) out.push_back(reference);
+    }
+  }
+  co_return out;
 }
 
 }  // namespace
@@ -26,51 +42,57 @@ rt::Task<Result<std::vector<runtime::PushedImage>>> list_names(client::Client& a
   for (const api::Object& each : listed.items) {
     auto image = runtime::read_pushed_image(each);
     if (!image.ok()) co_return std::move(image).error().wrap(fmt::format("the PushedImage {}", each.name()));
-    out.push_back(std::move(*image));
+    std::ranges::move(runtime::with_earlier_versions(*image), std::back_inserter(out));
   }
   co_return out;
+}
+
+std::vector<runtime::PushedVersion> versions_to_keep(const runtime::PushedImage& old,
+                                                     const runtime::PushedVersion& next,
+                                                     const std::vector<runtime::Reference>& in_use) {
+  std::vector<runtime::PushedVersion> out;
+  for (const runtime::PushedVersion& version : runtime::with_earlier_versions(old)) {
+    if (version.manifests.front() == next.manifests.front()) continue;
+    const auto names_it = [&version](const runtime::Reference& each) {
+      return std::ranges::count(version.manifests, each.digest) > 0;
+    };
+    if (out.size() < kSpareVersions || std::ranges::any_of(in_use, names_it)) out.push_back(version);
+  }
+  return out;
 }
 
 rt::Task<Result<void>> write_name(client::Client& admin, runtime::PushedImage image) {
   const std::string name = runtime::pushed_object_name(image.image);
   MK_CO_ASSIGN(const auto listed, co_await admin.list(runtime::kPushedImages, "", client::ListOptions()));
-  if (listed.items.size() >= runtime::kPushedImagesMax &&
-      std::ranges::count(listed.items, name, &api::Object::name) == 0)
+  const auto stored = std::ranges::find(listed.items, name, &api::Object::name);
+  api::JsonObject metadata{{"name", name}};
+  if (stored != listed.items.end()) {
+    metadata["resourceVersion"] = api::text(stored->resource_version());
+    // A malformed object has no version to keep, and the push repairs it.
+    const runtime::PushedImage old = runtime::read_pushed_image(*stored).value_or(image);
+    MK_CO_ASSIGN(const auto in_use, co_await versions_in_use(admin, old));
+    image.earlier = versions_to_keep(old, image, in_use);
+  } else if (listed.items.size() >= runtime::kPushedImagesMax) {
     co_return Error(Reason::kInvalid,
                     fmt::format("the cluster has {} pushed names, which is the limit; remove some with `mk "
                                 "images remove`",
                                 runtime::kPushedImagesMax));
+  }
+  if (image.earlier.size() > kEarlierVersionsMax)
+    co_return Error(
+        Reason::kInvalid,
+        fmt::format("workloads and their histories name {} earlier versions of this name, which is "
+                    "the limit; lower their revisionHistoryLimit, or push under another tag",
+                    kEarlierVersionsMax));
   client::WriteOptions options;
   options.force = true;
   api::Json object = api::JsonObject{{"apiVersion", "images.mk.io/v1"},
                                      {"kind", "PushedImage"},
-                                     {"metadata", api::JsonObject{{"name", name}}},
+                                     {"metadata", std::move(metadata)},
                                      {"spec", api::record::encode(image)}};
   MK_CO_TRY(co_await admin.patch(runtime::kPushedImages, api::Key("", name), "", client::PatchType::kApply,
                                  std::move(object), options));
   co_return ok();
-}
-
-rt::Task<Result<std::string>> keep_replaced(client::Client& admin, runtime::PushedImage next) {
-  constexpr std::size_t kTagDigits = 12;
-  const auto found =
-      co_await admin.get(runtime::kPushedImages, api::Key("", runtime::pushed_object_name(next.image)));
-  if (!found.ok() && !found.error().is(Reason::kNotFound)) co_return found.error();
-  runtime::PushedImage old = found.ok() ? runtime::read_pushed_image(*found).value_or(next) : next;
-  if (old.manifests == next.manifests) co_return std::string();
-  MK_CO_ASSIGN(const auto pods, co_await admin.list(api::resources::kPods, "", client::ListOptions()));
-  const auto would_lose_it = [&](const runtime::Reference& each) {
-    return runtime::is_pushed_as(old, each) && !runtime::is_pushed_as(next, each);
-  };
-  if (std::ranges::none_of(pods.items, [&](const api::Object& pod) {
-        return std::ranges::any_of(runtime::images_of_pod(pod.json()), would_lose_it);
-      }))
-    co_return std::string();
-  const std::string& digest = old.manifests.front();
-  old.image = old.image.substr(0, old.image.rfind(':')) + ":replaced-" +
-              digest.substr(digest.find(':') + 1, kTagDigits);
-  MK_CO_TRY(co_await write_name(admin, old));
-  co_return old.image;
 }
 
 Result<std::vector<std::string>> check_nodes(const std::vector<api::Object>& nodes,

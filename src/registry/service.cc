@@ -112,9 +112,6 @@ rt::Task<Result<api::Json>> RegistryService::give_name(std::string name, Operati
   image->image = runtime::pushed_name(reference).tagged();
   image->user = call.user;
   image->time = rt::format_time(server_.clock.now());
-  MK_CO_ASSIGN(const std::string kept, co_await keep_replaced(server_.admin, *image));
-  if (!kept.empty())
-    copies.warnings.push_back("a pod names the replaced image by its digest, so that image stays as " + kept);
   MK_CO_TRY(co_await write_name(server_.admin, *image));
   Log("node").info("image pushed", "image", image->image, "digest", image->manifests.front(), "user",
                    call.user);

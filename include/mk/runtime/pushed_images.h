@@ -18,22 +18,32 @@ inline const api::Gvr kPushedImages{"images.mk.io", "v1", "pushedimages"};
 inline constexpr std::size_t kPushedImagesMax = 500;
 inline constexpr std::size_t kPushedManifestsMax = 64;  // of one image
 
-// The spec of a PushedImage.
-struct PushedImage {
-  std::string image = {};  // as pushed_name() has it, with a tag
-  // The digests of its indexes and manifests. The first is what the name means, and leads to the others.
+// The content of one push.
+struct PushedVersion {
+  // The digests of its indexes and manifests. The first identifies the version, and leads to the others.
   std::vector<std::string> manifests = {};
   std::vector<std::string> platforms = {};  // "linux/arm/v7"
   std::int64_t bytes = 0;
   std::string user = {}, time = {};
 
   static void fields(auto&& field) {
+    field("manifests", &PushedVersion::manifests);
+    field("platforms", &PushedVersion::platforms);
+    field("bytes", &PushedVersion::bytes);
+    field("user", &PushedVersion::user);
+    field("time", &PushedVersion::time);
+  }
+};
+
+// The spec of a PushedImage: a name, the version that it means, and those that it meant before.
+struct PushedImage : PushedVersion {
+  std::string image = {};                   // as pushed_name() has it, with a tag
+  std::vector<PushedVersion> earlier = {};  // The newest comes first.
+
+  static void fields(auto&& field) {
     field("image", &PushedImage::image);
-    field("manifests", &PushedImage::manifests);
-    field("platforms", &PushedImage::platforms);
-    field("bytes", &PushedImage::bytes);
-    field("user", &PushedImage::user);
-    field("time", &PushedImage::time);
+    PushedVersion::fields(field);
+    field("earlier", &PushedImage::earlier);
   }
 };
 
@@ -55,7 +65,11 @@ std::string pushed_object_name(const std::string& image);
 
 // Podman calls "localhost/notes" what Docker calls "notes", so both are one pushed name.
 Reference pushed_name(Reference reference);
-// Whether a pod that names `reference` gets this image.
+// "NAME@DIGEST", by which a manifest names the present version of the image, whatever is pushed later.
+std::string version_name(const PushedImage& image);
+// The image, and then each earlier version as an image whose name is its version_name().
+std::vector<PushedImage> with_earlier_versions(const PushedImage& image);
+// Whether a pod that names `reference` gets this image, or one of its earlier versions.
 bool is_pushed_as(const PushedImage& image, const Reference& reference);
 // "NAME@DIGEST" of the pushed image that a pod gets; nullopt: it gets none.
 std::optional<std::string> resolve_pushed(const std::vector<PushedImage>& images, const Reference& reference);

@@ -3,6 +3,7 @@
 #include "admission/mutating/mutators.h"
 #include "admission/plugins.h"
 #include "admission/pod_placement.h"
+#include "admission/undone_push.h"
 
 namespace mk::apiserver {
 
@@ -29,6 +30,7 @@ AdmissionChain::AdmissionChain(Cacher& cacher, const AdmissionOptions& options)
   add(make_node_declared_feature_validator(cacher));
   add(make_pod_resize_validator(cacher));
   add(make_device_admins(cacher));
+  add(make_undone_push_warning(cacher));
   for (const auto& name : options.enabled) {
     if (auto plugin = make_optional_mutator(name)) add(std::move(plugin));
     if (auto plugin = make_optional_plugin(name)) add(std::move(plugin));

@@ -83,7 +83,7 @@ TEST_CASE("a sweep deletes only unused blobs, and nothing while a name's manifes
   const auto has_old = [&] { return file_exists(stored.path(old.layers[1])); };
   stored.sweep({named}, true, kPushTime + 1min);
   CHECK(has_old());  // Its upload may still be running.
-  stored.sweep({named, PushedImage{.manifests = {sha256_digest("missing")}}}, true, kPushTime + 1h);
+  stored.sweep({named, PushedImage{{.manifests = {sha256_digest("missing")}}}}, true, kPushTime + 1h);
   CHECK(has_old());
   stored.sweep({named}, true, kPushTime + 1h);
   CHECK_FALSE(has_old());

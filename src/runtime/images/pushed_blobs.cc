@@ -157,7 +157,7 @@ Result<std::vector<PushedBlob>> PushedBlobs::parts_of(const std::vector<std::str
 Result<PushedImage> PushedBlobs::examine(const std::vector<std::string>& manifests, rt::MonoTime now) {
   MK_ASSIGN(const auto parts, parts_of(manifests));
   const BlobStore store(directory_);
-  PushedImage out{.manifests = manifests};
+  PushedImage out{{.manifests = manifests}};
   for (const PushedBlob& part : parts) {
     times_[part.digest].claimed = now;
     const std::int64_t size = size_of_file(path(part.digest));

@@ -17,6 +17,10 @@ Platform parse_platform(const std::string& text) {
   return {std::string(parts[0]), std::string(parts[1]), std::string(parts[2])};
 }
 
+std::string repository_of(const PushedImage& image) {
+  return image.image.substr(0, std::min(image.image.find('@'), image.image.rfind(':')));
+}
+
 }  // namespace
 
 Result<void> check_manifest_digests(const std::vector<std::string>& digests) {
@@ -29,6 +33,7 @@ Result<void> check_manifest_digests(const std::vector<std::string>& digests) {
 Result<PushedImage> read_pushed_image(const api::Object& object) {
   MK_ASSIGN(PushedImage out, api::record::decode<PushedImage>(object.part("spec")));
   MK_TRY(check_manifest_digests(out.manifests));
+  for (const PushedVersion& each : out.earlier) MK_TRY(check_manifest_digests(each.manifests));
   return out;
 }
 
@@ -48,11 +53,24 @@ Reference pushed_name(Reference reference) {
   return reference;
 }
 
+std::string version_name(const PushedImage& image) {
+  return repository_of(image) + "@" + image.manifests.front();
+}
+
+std::vector<PushedImage> with_earlier_versions(const PushedImage& image) {
+  std::vector<PushedImage> out{image};
+  for (const PushedVersion& each : image.earlier) out.push_back({each, version_name({each, image.image})});
+  return out;
+}
+
 bool is_pushed_as(const PushedImage& image, const Reference& reference) {
   const Reference wanted = pushed_name(reference);
   if (wanted.digest.empty()) return image.image == wanted.tagged();
-  return image.image.substr(0, image.image.rfind(':')) == wanted.name() &&
-         std::ranges::count(image.manifests, wanted.digest) > 0;
+  if (repository_of(image) != wanted.name()) return false;
+  const auto has_digest = [&wanted](const PushedVersion& version) {
+    return std::ranges::count(version.manifests, wanted.digest) > 0;
+  };
+  return has_digest(image) || std::ranges::any_of(image.earlier, has_digest);
 }
 
 std::optional<std::string> resolve_pushed(const std::vector<PushedImage>& images,

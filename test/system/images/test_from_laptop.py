@@ -17,7 +17,7 @@ from lab.wait import eventually
 
 class FromLaptop(unittest.TestCase):
     def test_podman_builds_the_example_and_a_fourth_machine_opens_it_by_name(self) -> None:
-        connect, deploy, update = section_blocks("tutorial.md", "5. Deploy your own image from a laptop")
+        connect, deploy, update, undo = section_blocks("tutorial.md", "5. Deploy your own image from a laptop")
         cluster = Cluster(fixture.lab, "pi")
         self.addCleanup(cluster.host.end)
         cluster.start().wait_ready(cluster.host.name)
@@ -36,7 +36,7 @@ class FromLaptop(unittest.TestCase):
         shutil.copytree(DOCS.parent / "examples" / "notes", laptop.home / "examples" / "notes")
 
         laptop.shell(connect)
-        self.assertIn("pushed docker.io/library/notes:latest", laptop.shell(deploy).stdout)
+        self.assertIn("successfully rolled out", laptop.shell(deploy).stdout)
         self.assertEqual([each["spec"]["nodeName"] for each in cluster.pods("default")], [agent.host.name])
 
         phone = fixture.lab.host("phone")
@@ -51,9 +51,12 @@ class FromLaptop(unittest.TestCase):
 
         script = pathlib.Path(laptop.home, "examples", "notes", "index.cgi")
         script.write_text(script.read_text().replace("<h1>Notes", "<h1>Shopping"))
-        said = laptop.shell(update.replace("| mk ", "| ssh SERVER sudo mk ")).stdout
+        said = laptop.shell(update.splitlines()[0] + "; docker save notes | ssh SERVER sudo mk images push -").stdout
         self.assertRegex(said, r"pushed \S+ \([1-9]\d*\.\dMB, of which 0\.0MB were sent\)")
+        laptop.shell(update)
         eventually(lambda: "<h1>Shopping</h1>" in page(), 60, "the new version")
+        laptop.shell(undo)
+        eventually(lambda: "<h1>Notes</h1>" in page(), 60, "the earlier version")
         self.assertIn("Käse", page())
 
         (laptop.home / "compose.yaml").write_text("services:\n  notes: {build: ., ports: ['80:8080']}\n")

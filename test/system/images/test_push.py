@@ -80,7 +80,6 @@ class Push(unittest.TestCase):
             self.assertEqual(version_of(cluster, f"first-{number}", name, policy=policy), "one", name)
         replacing = push(cluster, second)
         self.assertEqual(sent(replacing), second.size - second.layers[0]["size"])
-        self.assertIn("by its digest, so that image stays as docker.io/library/notes:replaced-", replacing.stderr)
         self.assertEqual(sent(push(cluster, second)), 0)
         for policy in ("Always", "IfNotPresent"):
             self.assertEqual(version_of(cluster, policy.lower(), "notes", policy=policy), "two", policy)
@@ -90,6 +89,40 @@ class Push(unittest.TestCase):
         self.assertEqual(version_of(cluster, "pinned", "notes@" + first.digest, agent.host.name), "one")
         cluster.mk_kubectl("delete", "node", agent.host.name)
 
+    def test_an_undo_returns_to_a_version_that_later_pushes_have_left_alone(self) -> None:
+        cluster, space = self.cluster, self.cluster.namespace()
+        made = [image("localhost/diary:latest", f"diary-{number}") for number in range(9)]
+        versions = [json.loads(push(cluster, each).stdout)["items"][0]["version"] for each in made[:2]]
+        self.assertEqual(versions, ["docker.io/library/diary@" + each.digest for each in made[:2]])
+        cluster.mk_kubectl("-n", space, "create", "deployment", "diary", "--replicas=0", "--image", versions[0])
+        cluster.mk_kubectl("-n", space, "rollout", "status", "deployment", "diary")
+        cluster.mk_kubectl("-n", space, "set", "image", "deployment", "diary", "*=" + versions[1])
+        for each in made[2:]:
+            push(cluster, each)
+        listed = images(cluster, "list").stdout
+        self.assertEqual([number for number, each in enumerate(made) if "diary@" + each.digest in listed], [0, 1, 4, 5, 6, 7])
+        self.assertIn("the ReplicaSet", images(cluster, "remove", versions[0], check=False).stderr)
+        self.assertIn("names it", images(cluster, "remove", "diary", check=False).stderr)
+        self.assertEqual(cluster.mk_kubectl("-n", space, "rollout", "undo", "deployment", "diary").stderr, "")
+        cluster.mk_kubectl("-n", space, "scale", "deployment", "diary", "--replicas=1")
+        eventually(lambda: cluster.mk_kubectl("-n", space, "logs", "deployment/diary").stdout.split()[0] == "diary-0", 60)
+
+    def test_a_reused_name_is_pointed_back(self) -> None:
+        cluster, space = self.cluster, self.cluster.namespace()
+        good, bad = image("localhost/reused:latest", "good"), image("localhost/reused:latest", "bad")
+        push(cluster, good)
+        self.assertIn("has no earlier version", images(cluster, "revert", "reused", check=False).stderr)
+        cluster.mk_kubectl("-n", space, "create", "deployment", "reused", "--replicas=0", "--image", "reused")
+        cluster.mk_kubectl("-n", space, "rollout", "status", "deployment", "reused")
+        push(cluster, bad)
+        for verb in ("restart", "status"):
+            cluster.mk_kubectl("-n", space, "rollout", verb, "deployment", "reused")
+        warning = cluster.mk_kubectl("-n", space, "rollout", "undo", "deployment", "reused").stderr
+        shell(cluster, warning.split("`")[1])
+        self.assertEqual(version_of(cluster, "reverted", "reused"), "good")
+        images(cluster, "revert", "reused", bad.digest[7:19])
+        self.assertEqual(version_of(cluster, "chosen", "reused"), "bad")
+
     def test_a_push_hides_an_import_and_a_used_name_is_not_removed(self) -> None:
         cluster, space, name = self.cluster, self.cluster.namespace(), "registry.example/till:v1"
         path = os.path.join(cluster.host.folder, "imported.tar")
@@ -98,7 +131,7 @@ class Push(unittest.TestCase):
         push(cluster, image(name, "pushed"))
         self.assertEqual(version_of(cluster, "till", name, policy="IfNotPresent", space=space), "pushed")
         self.assertRegex(shell(cluster, "mk images list").stdout, name + r" .*\(pushed\)")
-        self.assertIn(f"the pod {space}/till uses it", images(cluster, "remove", name, check=False).stderr)
+        self.assertIn(f"the Pod {space}/till names it", images(cluster, "remove", name, check=False).stderr)
         cluster.mk_kubectl("delete", "pod", "till", "-n", space)
         self.assertEqual(images(cluster, "prune", "--all", "--data-dir", cluster.data, check=False).returncode, 2)
         cluster.server.pause()
@@ -295,6 +328,7 @@ class Servers(unittest.TestCase):
         old, new = image("localhost/app:latest", "old"), image("localhost/app:latest", "new")
         push(cluster, old)
         push(cluster, new)
+        images(cluster, "remove", "app@" + old.digest)
         eventually(lambda: cluster.clock.advance(4 * 3600) or not blob(cluster, old.digest).exists(), 60, "the sweep")
         eventually(lambda: not blob(cluster, old.layers[1]["digest"]).exists())
         self.assertTrue(all(blob(cluster, digest).exists() for digest in new.blobs))

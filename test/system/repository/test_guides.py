@@ -303,11 +303,11 @@ class Guides(GuideCase):
 
     def test_images(self):
         """images/test_push.py runs the push through ssh."""
-        push, run, _, pull, secret, load, remove = page_blocks("images.md")
+        push, run, update, _, pull, secret, load, remove = page_blocks("images.md")
         private, mirrors = page_blocks("images.md", "yaml")
         cluster = self.with_busybox(self.server())
-        said = self.laptop(cluster).shell("cd examples/notes\n" + push + run).stdout
-        self.assertRegex(said, r"(?s)notes:latest +\w+ +\S+ \(pushed\).*successfully rolled out")
+        said = self.laptop(cluster).shell("cd examples/notes\n" + push + run + update).stdout
+        self.assertRegex(said, r"(?s)notes:latest +\w+ +\S+ \(pushed\).*successfully rolled out.*image updated")
 
         registry = https.HttpsServer(fixture.lab.NETWORK + ".1", PrivateRegistry)
         self.addCleanup(registry.close)

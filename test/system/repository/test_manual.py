@@ -57,8 +57,8 @@ class Manual(unittest.TestCase):
     def test_tutorial(self):
         """images/test_from_laptop.py runs the commands of the laptop. At the end both machines are lost, and a new one follows
         the recovery guide."""
-        (nodes, deploy, publish, status, typo, doctor, console, delete, _, _, _, token, join, scale, claim, turn_on, save,
-         restore) = page_blocks("tutorial.md")
+        (nodes, deploy, publish, status, typo, doctor, console, delete, _, _, _, _, token, join, scale, claim, turn_on,
+         save, restore) = page_blocks("tutorial.md")
         debian_restic()
         disk = pathlib.Path(fixture.lab.folder, "tutorial-disk")
         disk.mkdir()
