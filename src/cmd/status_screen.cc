@@ -103,6 +103,12 @@ Cells backup_cells(const api::Json& each, rt::WallTime now) {
   return {cell(each, "destination"), last + (api::flag(each, "failing") ? "; it has a problem" : "")};
 }
 
+Cells manifest_cells(const api::Json& set) {
+  const std::size_t others = api::list(set, "otherFiles").size();
+  return {cell(set, "origin"), cell(set, "revision"),
+          cell(set, "state") + (others == 0 ? "" : fmt::format("; files that are no manifests: {}", others))};
+}
+
 Cells receiver_cells(const api::Json& each) {
   return {cell(each, "name"), api::str(each, "error").empty() ? "" : "cannot send: " + cell(each, "error")};
 }
@@ -192,6 +198,8 @@ std::string status_screen(const api::Json& status, rt::WallTime now) {
     line("", "their addresses are unknown: " + cell(status, "unknown.addresses"));
   if (const std::string ns = cell(status, "onlyNamespace"); !ns.empty())
     line("", "only of namespace " + ns + ", because you may not read all namespaces");
+  if (!api::list(status, "manifests.items").empty())
+    out += section("Manifests", "manifests.items", manifest_cells);
   out += section(
       "Backups", "backups.items", [now](const api::Json& each) { return backup_cells(each, now); },
       "off; the setting backup-destination turns them on");

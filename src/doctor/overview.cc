@@ -77,6 +77,7 @@ rt::Task<api::Json> Examination::overview(const std::vector<Finding>& findings) 
   reads.push_back(read_part("version", "/version", out));
   reads.push_back(read_part("backups", "/mk/v1/backup", out));
   reads.push_back(read_part("alerts", "/mk/v1/alerts", out));
+  reads.push_back(read_part("manifests", "/mk/v1/manifests", out));
   co_await rt::all(std::move(reads));
   co_return out;
 }

@@ -454,6 +454,13 @@ std::vector<Setting> backup_settings() {
   };
 }
 
+std::vector<Setting> manifest_settings() {
+  return {
+      Setting("site-values-file", &Options::site_values_file,
+              "file with lines NAME=value, which manifests use as $(mk.site.NAME)"),
+  };
+}
+
 std::vector<Setting> alert_settings() {
   return {
       Setting(
@@ -554,6 +561,7 @@ const std::vector<SettingGroup>& setting_groups() {
       {"Snapshots", "server", snapshot_settings()},
       {"Snapshots in S3", "server", s3_settings()},
       {"Backups", "server", backup_settings()},
+      {"Manifests", "server", manifest_settings()},
       {"Alerts", "server", alert_settings()},
       {"Recovery", "server", recovery_settings()},
   };

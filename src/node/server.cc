@@ -14,7 +14,6 @@
 #include "kinds/definitions.h"
 #include "kinds/own_kinds.h"
 #include "leader_work.h"
-#include "manifests/manifest_folder.h"
 #include "mk/api/resource.h"
 #include "mk/apiserver/node_names.h"
 #include "mk/apiserver/server.h"
@@ -56,6 +55,7 @@
 #include "server_alerts.h"
 #include "server_console.h"
 #include "server_history.h"
+#include "server_manifests.h"
 #include "server_node.h"
 #include "server_settings.h"
 #include "serving_names.h"
@@ -102,6 +102,7 @@ class ServerRole : public instance::Role {
   rt::Task<Result<api::Json>> operate_on_nodes(apiserver::OperationCall call);
   rt::Task<Result<api::Json>> operate_on_health(apiserver::OperationCall call, DiskProbe probe);
   rt::Task<Result<api::Json>> operate_on_history(apiserver::OperationCall call);
+  rt::Task<Result<api::Json>> operate_on_manifests(apiserver::OperationCall call);
   rt::Task<Result<api::Json>> health_for_alerts();
   std::vector<std::uint64_t> server_ids() const;
   credentials::Credentials::Listener credentials_listener();
@@ -138,7 +139,7 @@ class ServerRole : public instance::Role {
   std::unique_ptr<apiserver::NodeNames> node_names_;
   std::unique_ptr<LeaderWork> leader_work_;
   std::unique_ptr<ServerNode> node_;  // nullptr with --disable-agent
-  std::unique_ptr<ManifestFolder> manifests_;
+  std::unique_ptr<ServerManifests> manifests_;
   std::unique_ptr<SimulatedNodes> simulated_;  // of a throwaway server
   client::Client* admin_ = nullptr;
   bool is_new_cluster_ = false, started_ = false;
@@ -201,6 +202,9 @@ apiserver::ServerOptions ServerRole::server_options() {
   };
   out.operations["history"] = [this](apiserver::OperationCall call) {
     return operate_on_history(std::move(call));
+  };
+  out.operations["manifests"] = [this](apiserver::OperationCall call) {
+    return operate_on_manifests(std::move(call));
   };
   out.operations["alerts"] = [this](apiserver::OperationCall call) {
     return alerts_->operate(std::move(call));
@@ -270,6 +274,11 @@ rt::Task<Result<api::Json>> ServerRole::operate_on_health(apiserver::OperationCa
 rt::Task<Result<api::Json>> ServerRole::operate_on_history(apiserver::OperationCall call) {
   if (!history_) co_return Error(Reason::kServiceUnavailable, "the server is starting");
   co_return co_await history_->operate(std::move(call));
+}
+
+rt::Task<Result<api::Json>> ServerRole::operate_on_manifests(apiserver::OperationCall call) {
+  if (!manifests_) co_return Error(Reason::kServiceUnavailable, "the server is starting");
+  co_return co_await manifests_->operate(std::move(call));
 }
 
 // A write in each round would wear an SD card, so the probe writes once an hour until it fails.
@@ -511,9 +520,8 @@ rt::Task<Result<void>> ServerRole::start_maintenance() {
 
 // Whoever writes there is an administrator of the cluster.
 Result<void> ServerRole::apply_manifests(client::Client& admin) {
-  const std::string folder = options_.paths().manifests();
-  MK_TRY(make_dirs(folder, 0700));
-  manifests_ = std::make_unique<ManifestFolder>(*process_.clock, process_.pool, admin, folder);
+  MK_TRY(make_dirs(options_.paths().manifests(), 0700));
+  manifests_ = std::make_unique<ServerManifests>(process_, options_, admin);
   tasks_.spawn("apply manifests", safe_mode_.run_part(kManifestsPart, manifests_->run()));
   return ok();
 }

@@ -91,6 +91,8 @@ struct Options {
   int backup_retention_weekly = 8, backup_retention_monthly = 12;
   int backup_retention = 30, backup_pause_seconds = 10, backup_bandwidth = 0;
   int backup_namespace_seconds = 2 * 3600, backup_node_seconds = 6 * 3600, backup_memory = 0;
+  // manifests (src/node/server_manifests.h)
+  std::string site_values_file = "/etc/mk/site.env";
   // alerts (mk/alerts/service.h)
   std::vector<std::string> alert_receivers;
   std::string alert_heartbeat_url;

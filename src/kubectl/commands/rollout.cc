@@ -6,10 +6,10 @@
 #include "cluster/waiting.h"
 #include "commands/choose_targets.h"
 #include "commands/commands.h"
-#include "commands/rollout_status.h"
 #include "commands/write.h"
 #include "describe/describe.h"
 #include "mk/base/strings.h"
+#include "mk/kubectl/rollout_status.h"
 #include "print/tab_writer.h"
 
 namespace mk::kubectl {

@@ -1,4 +1,4 @@
-#include "commands/rollout_status.h"
+#include "mk/kubectl/rollout_status.h"
 
 #include <fmt/format.h>
 

@@ -1,7 +1,7 @@
 #include <catch2/catch.hpp>
 
-#include "commands/rollout_status.h"
 #include "describe/describe.h"
+#include "mk/kubectl/rollout_status.h"
 #include "print/tab_writer.h"
 #include "stream/remote_command.h"
 

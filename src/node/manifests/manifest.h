@@ -1,14 +1,28 @@
 #pragma once
 
+#include <map>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include "mk/api/json.h"
+#include "manifests/site_values.h"
 #include "mk/api/types.h"
-#include "mk/base/result.h"
 
+// Turns the files of a directory or of a revision into objects. All functions are pure.
 namespace mk::node {
+
+inline constexpr std::size_t kSetFileBytesMax = 4 << 20, kSetBytesMax = 16 << 20;
+inline constexpr std::size_t kSetFilesMax = 2000, kSetObjectsMax = 5000;
+
+using SetFiles = std::map<std::string, std::string>;  // The key is a path within the set.
+
+// Whether a file of this path can matter to a set: a manifest, or a mark that skips one.
+bool may_belong_to_set(std::string_view path);
+// Erases the marks, what they skip, and the templates of Helm charts.
+void erase_skipped(SetFiles& files);
+// Equal files have the same revision on each site, however they have come there.
+std::string revision_of(const SetFiles& files);
 
 // An object as somebody wants it.
 struct Manifest {
@@ -17,23 +31,27 @@ struct Manifest {
   api::Json object;
 };
 
-// The documents of a file, items of lists one by one; what others stand on first (namespaces, definitions of
-// custom resources). An error names the document.
-Result<std::vector<Manifest>> read_manifests(std::string_view text);
+struct ManifestFile {
+  enum class Content {
+    kManifests,  // There may be none, as in a file of comments.
+    kBlank,
+    kOther,  // It is another file of a repository, such as a package.json.
+  };
 
-// An interrupted download nearly always ends within a line. JSON needs no final line break.
-bool ends_within_line(std::string_view text);
-
-// What is remembered of a file that was applied.
-struct AppliedFile {
-  std::string sum;                   // of the content that is in force whole; "": none is
-  std::vector<std::string> objects;  // "apps/v1 Deployment shop/web"
-  std::vector<std::string> kept;     // those that the file has lost, and that mk has not deleted
-  std::string error;
-
-  std::string str() const;
-  static AppliedFile parse(std::string_view text);
-  bool operator==(const AppliedFile&) const = default;
+  Content content = Content::kManifests;
+  std::vector<Manifest> manifests = {};
+  bool ends_within_line = false;  // An interrupted download nearly always does.
+  std::string error = {};
 };
+
+struct ManifestSet {
+  std::map<std::string, ManifestFile> files;
+  SiteValues values;
+
+  std::vector<std::string> other_files() const;
+  bool has_objects() const;
+};
+
+ManifestSet read_manifest_set(const SetFiles& files, SiteValues values);
 
 }  // namespace mk::node

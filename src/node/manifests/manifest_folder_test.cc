@@ -23,7 +23,7 @@ struct Folder {
   rt::ManualClock clock;
   rt::BlockingPool pool{1};
   client::FakeClient client{clock};
-  ManifestFolder manifests{clock, pool, client, dir.path()};
+  ManifestFolder manifests{clock, pool, client, {dir.path()}, dir.path() + "/site.env"};
 
   void write(const std::string& name, const std::string& text) {
     REQUIRE(write_file(dir.path() + "/" + name, text).ok());
@@ -122,7 +122,7 @@ TEST_CASE(
   namespace fs = std::filesystem;
   Folder folder;
   const TempDir store;
-  const std::string link = folder.dir.path() + "/..data/a.yaml";
+  const std::string link = folder.dir.path() + "/linked/a.yaml";
   const auto link_to = [&](const std::string& name) {
     const std::string target = store.path() + "/" + name;
     CHECK(write_file(target, config(name)).ok());
@@ -130,11 +130,11 @@ TEST_CASE(
     fs::remove(link);
     fs::create_symlink(target, link);
   };
-  fs::create_directory(folder.dir.path() + "/..data");
+  fs::create_directory(folder.dir.path() + "/linked");
   link_to("one");
   folder.run([&]() -> rt::Task<> {
     CHECK(co_await folder.soon(
-        [&] { return folder.record().find("\"._2edata_2fa.yaml\"") != std::string::npos; }));
+        [&] { return folder.record().find("\"linked_2fa.yaml\"") != std::string::npos; }));
     link_to("two");
     CHECK(
         co_await folder.soon([&] { return folder.has("default", "two") && !folder.has("default", "one"); }));
@@ -166,15 +166,76 @@ TEST_CASE("a file that cannot be applied says why, and is tried again", "[manife
   });
 }
 
-TEST_CASE("what others stand on comes first in a file", "[manifests]") {
-  const auto read = read_manifests(config("c", ", namespace: n") +
-                                   "apiVersion: v1\nkind: Namespace\nmetadata: {name: n}\n");
-  REQUIRE(read.ok());
-  REQUIRE(read->size() == 2);
-  CHECK(read->at(0).gvk.kind == "Namespace");
-  CHECK_FALSE(read_manifests("kind: ConfigMap\nmetadata: {name: a}\n").ok());
-  CHECK_FALSE(read_manifests("just a text\n").ok());
-  CHECK(read_manifests("# nothing\n").value().empty());
+TEST_CASE("a set is applied in the order of need, and not at all if the dry run of one object fails",
+          "[manifests]") {
+  Folder folder;
+  folder.write("a.yaml",
+               "{apiVersion: apps/v1, kind: Deployment, metadata: {name: web, namespace: n}}\n---\n" +
+                   config("c", ", namespace: n"));
+  folder.write("b.yaml", "{apiVersion: v1, kind: Namespace, metadata: {name: n}}\n");
+  const std::string bad = GENERATE(config("refused"), config("c", ", namespace: n, labels: {a: b}"),
+                                   "{apiVersion: app/v1, kind: Deployment, metadata: {name: a}}",
+                                   "{apiVersion: v1, kind: ConfigMap, metdata: {name: a}}",
+                                   config("$(mk.site.MISSING)"), "apiVersion: v1\nkind: [");
+  folder.write("c.yaml", bad);
+  folder.client.intercept = [](const client::FakeClient::Action& action) {
+    return action.key.name == "refused" ? Error(Reason::kInvalid, "no") : ok();
+  };
+  folder.run([&]() -> rt::Task<> {
+    CHECK(co_await folder.soon([&] { return folder.record().find("error") != std::string::npos; }));
+    CHECK(folder.client.all(api::resources::kNamespaces).empty());
+    CHECK_FALSE(folder.has("n", "c"));
+    folder.write("c.yaml.skip", "");
+    CHECK(co_await folder.soon([&] { return !folder.client.all(api::resources::kDeployments).empty(); }));
+    const auto version = [&](const api::Gvr& resource, const api::Key& key) {
+      return std::stoi(std::string(folder.client.find(resource, key).resource_version()));
+    };
+    CHECK(version(api::resources::kNamespaces, {"", "n"}) < version(api::resources::kConfigMaps, {"n", "c"}));
+    CHECK(version(api::resources::kConfigMaps, {"n", "c"}) <
+          version(api::resources::kDeployments, {"n", "web"}));
+  });
+}
+
+TEST_CASE("an applied set is healthy when its workloads have rolled out and no Job has failed",
+          "[manifests]") {
+  struct Row {
+    api::Gvr resource;
+    std::string kind, unready, ready;
+  };
+  using namespace api::resources;
+  const Row row = GENERATE(
+      Row{kDeployments, "Deployment", "spec: {}",
+          "status: {observedGeneration: 9, updatedReplicas: 1, availableReplicas: 1}"},
+      Row{kStatefulSets, "StatefulSet", "spec: {}", "spec: {updateStrategy: {type: OnDelete}}"},
+      Row{kDaemonSets, "DaemonSet", "status: {desiredNumberScheduled: 1}", "status: {observedGeneration: 9}"},
+      Row{kJobs, "Job", "status: {conditions: [{type: Failed, status: 'True'}]}", "spec: {}"});
+  const std::string head = "apiVersion: " + row.resource.api_version() + "\nkind: " + row.kind +
+                           "\nmetadata: {name: a, namespace: default}\n";
+  Folder folder;
+  folder.write("a.yaml", head);
+  folder.run([&]() -> rt::Task<> {
+    CHECK_FALSE(co_await folder.soon([&] { return folder.record().find("error") != std::string::npos; }));
+    for (const std::string& fields : {row.unready, row.ready}) {
+      folder.client.put(row.resource, api::parse_yaml(head + fields).value());
+      const auto standing = co_await folder.manifests.standing();
+      CHECK(standing.value().is_healthy() == (fields == row.ready));
+    }
+  });
+}
+
+TEST_CASE("an object that somebody has created in place of an applied one is not deleted", "[manifests]") {
+  Folder folder;
+  folder.write("a.yaml", config("one") + config("two"));
+  folder.run([&]() -> rt::Task<> {
+    CHECK(co_await folder.soon([&] { return folder.has("default", "two"); }));
+    folder.client.put(
+        api::resources::kConfigMaps,
+        api::parse_yaml("metadata: {name: two, namespace: default, managedFields: [{manager: helm}]}")
+            .value());
+    folder.write("a.yaml", config("one"));
+    CHECK(co_await folder.soon([&] { return !kept_report().empty(); }));
+    CHECK(folder.has("default", "two"));
+  });
 }
 
 TEST_CASE("a file without objects deletes nothing, and is reported until it has some", "[manifests]") {
@@ -218,8 +279,9 @@ TEST_CASE("nothing is deleted while another file is empty or has no target", "[m
     else
       folder.write("b.yaml", "");
     folder.write("a.yaml", config("one"));
-    CHECK(co_await folder.soon([&] { return folder.record().find("while b.yaml") != std::string::npos; }));
-    CHECK(folder.has("default", "moved"));
+    CHECK_FALSE(co_await folder.soon([&] { return !folder.has("default", "moved"); }));
+    const auto standing = co_await folder.manifests.standing();
+    CHECK_THAT(standing.value().problem, Catch::Contains("b.yaml"));
   });
 }
 

@@ -24,6 +24,12 @@ bool is_harmless_kind(const api::Gvk& gvk) {
   return api::find_builtin(gvk) != nullptr && std::ranges::count(kBuiltinKindsWithData, gvk.kind) == 0;
 }
 
+bool is_from_elsewhere(const api::Object& object) {
+  const auto managers = api::AnyObject(object).metadata().managed_fields();
+  return !managers.empty() &&
+         std::ranges::none_of(managers, [](auto each) { return each.manager() == kManifestManager; });
+}
+
 bool owns(const api::Object& owner, const api::Object& dependent) {
   for (const auto each : api::AnyObject(dependent).metadata().owner_references())
     if (each.uid() == owner.uid()) return true;
@@ -41,18 +47,9 @@ std::string summary_of(const std::vector<std::string>& objects) {
 
 }  // namespace
 
-std::optional<RecordedObject> RecordedObject::parse(std::string_view text) {
-  const auto words = split(text, ' ');
-  if (words.size() != 3) return std::nullopt;
-  const api::Gvk gvk = api::parse_gvk(words[0], words[1]);
-  const auto slash = words[2].find('/');
-  if (slash == std::string_view::npos) return RecordedObject{gvk, api::Key("", std::string(words[2]))};
-  return RecordedObject{
-      gvk, api::Key(std::string(words[2].substr(0, slash)), std::string(words[2].substr(slash + 1)))};
-}
-
 rt::Task<Result<bool>> is_safe_to_delete(client::Client& admin, api::Gvk gvk, api::Object object) {
   if (!is_harmless_kind(gvk)) co_return false;
+  if (is_from_elsewhere(object)) co_return false;
   if (gvk.kind == "Pod") co_return true;  // Its ephemeral claims are meant to go with it.
   // The garbage collector deletes what the object owns, such as the claims of some StatefulSets.
   std::vector<api::Gvr> holders{api::volume::kClaims};

@@ -1,9 +1,9 @@
 #pragma once
 
-#include <optional>
 #include <string>
 #include <vector>
 
+#include "manifests/records.h"
 #include "mk/api/types.h"
 #include "mk/base/finding.h"
 #include "mk/client/client.h"
@@ -11,15 +11,8 @@
 // Which of the objects that a file has lost are deleted, and the report of the others.
 namespace mk::node {
 
-// An object in the record of a file.
-struct RecordedObject {
-  api::Gvk gvk;
-  api::Key key;
-
-  static std::optional<RecordedObject> parse(std::string_view text);  // "apps/v1 Deployment shop/web"
-};
-
-// Whether the deletion of the object is known to take no namespace, claim or volume along.
+// Whether the deletion of the object is known to take no namespace, claim or volume along. An object that
+// somebody has created in place of the applied one is not safe.
 rt::Task<Result<bool>> is_safe_to_delete(client::Client& admin, api::Gvk gvk, api::Object object);
 
 // `kept` is not empty. `path` is that of the file.

@@ -154,8 +154,10 @@ class Containment(WithGuestbook):
             with open(f"{self.cluster.data}/server/manifests/{name}.yaml", "w", encoding="ascii") as out:
                 out.write(f"{{apiVersion: v1, kind: ConfigMap, metadata: {{name: {name}, namespace: default}}}}")
         self.cluster.clock.advance(15)
-        eventually(lambda: self.cluster.api.get(CORE + "/configmaps/good-file"))
         self.expect_fault("manifests", "bad-file")
+        os.unlink(f"{self.cluster.data}/server/manifests/bad-file.yaml")
+        self.cluster.clock.advance(15)
+        eventually(lambda: self.cluster.api.get(CORE + "/configmaps/good-file"))
 
 
 class Crashes(WithGuestbook):

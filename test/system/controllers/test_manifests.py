@@ -7,6 +7,7 @@ import unittest
 
 from lab import fixture
 from lab.cluster import Cluster
+from lab.manual import shell
 from lab.wait import eventually
 
 NAMESPACE = "apiVersion: v1\nkind: Namespace\nmetadata: {name: shop}\n---\n"
@@ -55,11 +56,48 @@ class Manifests(unittest.TestCase):
         cluster.clock.hurry(lambda: "shop/removed" in record(), 30, "the record of the objects")
         (folder / "new.yaml").write_text(CONFIG % "moved" + "a: [")
         (folder / "old.yaml").write_text(NAMESPACE)
-        cluster.clock.hurry(lambda: "not deleted while new.yaml" in record(), 30, "the cause")
+        cluster.clock.hurry(lambda: "error" in record(), 30, "the cause")
         self.assertTrue(exists("moved"))
         (folder / "new.yaml").write_text(CONFIG % "moved")
         cluster.clock.hurry(lambda: not exists("removed"), 30, "the deletion")
         self.assertTrue(exists("moved"))
+
+    def test_a_checkout_is_checked_as_a_whole_and_applied_again_at_each_start(self):
+        cluster = Cluster(fixture.lab, "checkout", agent=False).with_clock()
+        self.addCleanup(cluster.host.end)
+        folder, values = pathlib.Path(cluster.data, "server", "manifests"), pathlib.Path(cluster.host.folder, "site.env")
+        cluster.flags += ["--site-values-file", str(values)]
+        values.write_text("TOWN=Hunter Two\n")
+        values.chmod(0o600)
+        (folder / ".github").mkdir(mode=0o700, parents=True)
+        (folder / ".github" / "test.yaml").write_text(CONFIG % "Hidden")
+        (folder / "compose.yaml").write_text("services: {web: {image: nginx}}\n")
+        (folder / "a.yaml").write_text(CONFIG % "deleted" + (CONFIG % "edited").replace("---", "data: {a: $(mk.site.TOWN)}"))
+        (folder / "z.yaml").write_text(NAMESPACE)
+
+        def line():
+            return next((each for each in shell(cluster, "mk status").stdout.splitlines() if "Manifests" in each), "")
+
+        (folder / "bad.yaml").write_text(CONFIG % "$(mk.site.TOWN)")
+        cluster.start()
+        for text, said in ((CONFIG % "$(mk.site.TOWN)", "Invalid value"),
+                           ((CONFIG % "a").replace("---", "dat: {}"), "field not declared"),
+                           ((CONFIG % "a").replace("shop", "shpo"), "not found")):
+            (folder / "bad.yaml").write_text(text)
+            cluster.clock.hurry(lambda: "NOT applied: bad.yaml" in (seen := line()) and said in seen, 30, said)
+            self.assertEqual(cluster.api.request("GET", "/api/v1/namespaces/shop").status, 404)
+        self.assertNotIn("Hunter", pathlib.Path(cluster.log).read_text())
+        (folder / "bad.yaml").unlink()
+        cluster.clock.hurry(lambda: "applied, healthy" in line(), 30, "the set")
+        self.assertRegex(line(), r"directory +[0-9a-f]{12} .*no manifests: 1")
+        self.assertEqual(cluster.client(cluster.credentials().nobody()).request("GET", "/mk/v1/manifests").status, 403)
+
+        maps = "/api/v1/namespaces/shop/configmaps/"
+        cluster.api.expect(200, "DELETE", maps + "deleted")
+        cluster.api.patch("merge", maps + "edited", {"data": {"a": "by hand"}})
+        cluster.stop()
+        cluster.start()
+        eventually(lambda: cluster.api.get(maps + "edited")["data"] == {"a": "Hunter Two"} and cluster.api.get(maps + "deleted"))
 
     def test_the_error_of_a_secret_quotes_none_of_its_data(self):
         cluster = Cluster(fixture.lab, "quiet", agent=False)

@@ -332,7 +332,7 @@ class Guides(GuideCase):
         pathlib.Path(cluster.host.folder, "clock.yaml").write_text(manifest)
         prints(cluster, apply, r"successfully rolled out\n.* UTC \d{4}\n")
         follow(cluster, delete + copy + "systemctl restart mk")
-        prints(cluster, check, r"clock +1/1.*clock\.yaml")
+        prints(cluster, check, r"clock +1/1.*Manifests +directory +\w+ +applied, healthy")
         eventually(lambda: follow(cluster, chart), 30, "the kind HelmChart")
         prints(cluster, job, "helm-install-grafana")
 

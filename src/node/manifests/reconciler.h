@@ -1,0 +1,55 @@
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "manifests/applier.h"
+#include "mk/base/problems.h"
+
+namespace mk::node {
+
+using FileErrors = std::map<std::string, std::string>;  // by path; "" stands for the whole set
+
+// "shop.yaml: why", or "" without an error.
+std::string first_error(const FileErrors& errors);
+
+// Makes the cluster match a set of manifests: it checks all objects, applies them, and then deletes what the
+// set has lost, unless that can lose data.
+class Reconciler {
+ public:
+  struct Origin {
+    std::string folder = {};  // of a server's directory, in which the objects of a removed file stay
+  };
+
+  // `admin` may do everything, and outlives the object. The sets outlive the tasks.
+  Reconciler(client::Client& admin, Origin origin) : admin_(admin), origin_(std::move(origin)) {}
+
+  rt::Task<FileErrors> check(const ManifestSet& set);  // It changes nothing.
+  rt::Task<FileErrors> reconcile(const ManifestSet& set);
+  // Ends the reports of kept objects that the owner has deleted.
+  rt::Task<> review_kept();
+
+ private:
+  enum class Pruning { kNothing, kWhatIsSafe };
+  enum class Fate { kSettled, kKept };
+
+  std::string key_of(const std::string& path) const;
+  Result<void> check_history(const ManifestFile& file, const AppliedFile& earlier) const;
+  rt::Task<FileErrors> check_set(const ManifestSet& set, const Records& records);
+  rt::Task<> claim_objects(const ManifestSet& set, Records& records);
+  rt::Task<FileErrors> apply_objects(const ManifestSet& set);
+  rt::Task<FileErrors> prune(const ManifestSet& set, Records& records);
+  rt::Task<Result<void>> prune_file(Applier& applier, const Declared& declared, std::string blank_file,
+                                    AppliedFile& record);
+  rt::Task<Result<Fate>> settle(Applier& applier, std::string object, Pruning pruning);
+  void report_kept(const Records& records);
+
+  client::Client& admin_;
+  const Origin origin_;
+  std::map<std::string, std::string> paths_;  // of the last set's records, by their keys
+  std::vector<std::string> reported_;         // the keys of the records that keep objects
+  ProblemReporter kept_;
+};
+
+}  // namespace mk::node
