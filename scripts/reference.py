@@ -25,6 +25,8 @@ USER_KEYS = {
                      "`false` or `except PATH` [opts out](backup.md#which-places-are-saved) of backups, and `true` includes"),
     "mk.io/backup-node": ("PersistentVolume label", "the node that backs up this `local` or `hostPath` volume"),
     "mk.io/default-time-zone": ("CronJob annotation", "`Local` or `UTC`: the [default time zone](workloads.md#cronjobs)"),
+    "mk.io/source": ("Secret type", "which revision of the [source](workloads.md#sources) is in force"),
+    "mk.io/source-revision": ("Secret type", "the files of one revision of the source"),
     "mk.io/skip-runs-until": ("CronJob annotation", "the time of a restore, until which it does not catch up on runs"),
     "mk.io/suspended-by-restore": ("Job annotation, and scheduling gate of a pod",
                                    "its work [may have been done](recovery.md#work-that-may-have-been-done)"),

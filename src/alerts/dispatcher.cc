@@ -3,6 +3,7 @@
 #include "mk/base/finding_reasons.h"
 #include "mk/base/ids.h"
 #include "mk/base/log.h"
+#include "mk/base/version.h"
 #include "receivers/formats.h"
 
 namespace mk::alerts {
@@ -10,6 +11,12 @@ namespace {
 
 constexpr Log kLog("alerts");
 constexpr int kLastingFailures = 3;
+
+rt::Task<Site> site_of(const Context& context) {
+  const std::string revision = co_await context.server.revision();
+  co_return Site{context.settings.site,
+                 "mk " + std::string(kVersion) + (revision.empty() ? "" : "; " + revision)};
+}
 
 }  // namespace
 
@@ -44,8 +51,9 @@ rt::Task<> Dispatcher::send() {
   if (!is_heartbeat && notices.empty()) co_return forget_failure();
   // A monitor takes a gap for an outage, so the heartbeat has no back-off.
   if (!is_heartbeat && outbox_.is_paused(now)) co_return;
+  const Site site = co_await site_of(context_);
   net::Submission message =
-      is_heartbeat ? receiver_.target : format_message(receiver_, context_.settings.site, notices, now.wall);
+      is_heartbeat ? format_heartbeat(receiver_, site) : format_message(receiver_, site, notices, now.wall);
   const auto sent = co_await courier_.deliver(receiver_, std::move(message));
   if (sent.ok()) {
     note_refused_recipients(*sent);
@@ -75,7 +83,7 @@ rt::Task<Result<Acceptance>> Dispatcher::send_test() {
   alert.content.reason = kTestReason;
   alert.content.subject = "cluster";
   alert.content.text = "an administrator has run mk alert test, and nothing needs to be done";
-  net::Submission message = format_message(receiver_, alert.site, {&notice, 1}, alert.since);
+  net::Submission message = format_message(receiver_, co_await site_of(context_), {&notice, 1}, alert.since);
   auto sent = co_await courier_.deliver(receiver_, std::move(message));
   if (sent.ok()) note_refused_recipients(*sent);
   co_return sent;

@@ -7,7 +7,7 @@ namespace mk::cmd {
 const std::vector<CommandGroup>& command_groups() {
   static const std::vector<CommandGroup> groups{
       {"Common commands", "kubectl status doctor history console config check images"},
-      {"Data and alerts", "backup volume snapshot alert"},
+      {"Data and alerts", "backup volume snapshot alert source"},
       {"Machines", "server agent token node members devices migrate"},
       {"Access and security", "kubeconfig certificate secrets-encrypt"},
       {"Repair", "support-bundle crictl stop-pods cleanup leave"},
@@ -72,6 +72,8 @@ const std::vector<HelpTopic>& help_topics() {
       {"doctor", {"", "--network"}},
       {"alert silence", {"--namespace shop --for 2h"}, "reason namespace all for"},
       {"alert unsilence", {"--namespace shop"}, "reason namespace all"},
+      {"source hold", {"", "3f2a9c1b7d40"}},
+      {"source revision", {"shop/deploy"}},
       {"support-bundle", {"/tmp/mk-support.tar.gz"}},
       {"stop-pods", {"--shutdown-seconds 30"}},
       {"completion bash", {"-i"}},

@@ -18,6 +18,7 @@
 #include "mk/gateway/gateway.h"
 #include "mk/kubectl/kubectl.h"
 #include "mk/node/sandboxed_programs.h"
+#include "mk/node/source.h"
 #include "mk/podnetwork/added_plugins.h"
 #include "usage.h"
 
@@ -68,9 +69,10 @@ int main(std::vector<std::string> arguments) {
   }
   const std::vector<std::string> words = own_words({arguments.begin() + 1, arguments.end()});
   const std::string& name = words[0];
-  if (name == "gateway" && words.size() == 2) gateway::run_front(words[1]);    // started by a node
-  if (name == "lego" && words.size() == 1) gateway::run_lego();                // started by a node
-  if (name == "examine" && words.size() == 2) alerts::run_examiner(words[1]);  // started by a server
+  if (name == "gateway" && words.size() == 2) gateway::run_front(words[1]);            // started by a node
+  if (name == "lego" && words.size() == 1) gateway::run_lego();                        // started by a node
+  if (name == "examine" && words.size() == 2) alerts::run_examiner(words[1]);          // started by a server
+  if (name == "fetch-source" && words.size() == 1) return node::run_source_fetcher();  // likewise
   if (name == "cni-plugin" && words.size() == 2) return podnetwork::run_cni_plugin(words[1]);
   for (const rt::SandboxedProgram* program : node::sandboxed_programs())
     if (name == program->sandbox.name && words.size() == 1) rt::run_sandboxed(*program);

@@ -104,9 +104,11 @@ Cells backup_cells(const api::Json& each, rt::WallTime now) {
 }
 
 Cells manifest_cells(const api::Json& set) {
-  const std::size_t others = api::list(set, "otherFiles").size();
-  return {cell(set, "origin"), cell(set, "revision"),
-          cell(set, "state") + (others == 0 ? "" : fmt::format("; files that are no manifests: {}", others))};
+  Cells words = api::strings(set, "notes");
+  words.insert(words.begin(), cell(set, "state"));
+  if (const std::size_t others = api::list(set, "otherFiles").size(); others > 0)
+    words.push_back(fmt::format("files that are no manifests: {}", others));
+  return {cell(set, "origin"), cell(set, "revision"), join(words, "; ")};
 }
 
 Cells receiver_cells(const api::Json& each) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "manifest_settings.h"
 #include "mk/api/encoding.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
@@ -451,13 +452,6 @@ std::vector<Setting> backup_settings() {
               "KiB per second for backups and restores; 0 is unlimited"),
       Setting("backup-ssh-config", &Options::backup_ssh_config,
               "ssh_config file for an SFTP destination (default: root's)"),
-  };
-}
-
-std::vector<Setting> manifest_settings() {
-  return {
-      Setting("site-values-file", &Options::site_values_file,
-              "file with lines NAME=value, which manifests use as $(mk.site.NAME)"),
   };
 }
 

@@ -29,6 +29,7 @@
 #include "pods/sysctls.h"
 #include "server/kubelet_server.h"
 #include "server/pod_resources.h"
+#include "server/prefetcher.h"
 #include "static_pods/static_pods.h"
 #include "volumes/csi/csi_volumes.h"
 #include "volumes/local_path.h"
@@ -134,6 +135,9 @@ class NodeKubelet : public Kubelet {
     co_await start_pods();
     server_.serve_volume_job = [this](std::shared_ptr<net::Exchange> exchange) {
       return volume_jobs_.serve(std::move(exchange));
+    };
+    server_.serve_prefetch = [this](std::shared_ptr<net::Exchange> exchange) {
+      return prefetcher_.serve(std::move(exchange));
     };
     group_.spawn("cgroups of pods", cgroups_->run());
     claims_.take_back_unless(group_, [this](const std::string& uid) {
@@ -288,6 +292,7 @@ class NodeKubelet : public Kubelet {
   std::optional<CredentialProviders> credentials_;
   std::unique_ptr<ImageCollector> images_;
   std::unique_ptr<EvictionManager> eviction_;
+  Prefetcher prefetcher_{context_, group_};
   rt::Group group_;  // last: its tasks use everything above
 };
 

@@ -3,4 +3,6 @@ mk_room(node FLOOR 11 SMALL
        proxy networkpolicy dns gateway
        console doctor alerts upgrade mirror instance registry snapshots restic backup compat host history
        kubectl preflight rootless membership credentials
-  BY_PATH kinds)  # the schemas of CustomResourceDefinitions
+  BY_PATH
+    kinds  # the schemas of CustomResourceDefinitions
+    server_manifests.cc)  # mk's own requests and answers

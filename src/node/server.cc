@@ -521,7 +521,16 @@ rt::Task<Result<void>> ServerRole::start_maintenance() {
 // Whoever writes there is an administrator of the cluster.
 Result<void> ServerRole::apply_manifests(client::Client& admin) {
   MK_TRY(make_dirs(options_.paths().manifests(), 0700));
-  manifests_ = std::make_unique<ServerManifests>(process_, options_, admin);
+  MK_ASSIGN(SourceSettings source, read_source_settings(options_));
+  SourceFollower::Server server{*process_.clock,
+                                process_.pool,
+                                admin,
+                                std::to_string(files_.server_id),
+                                options_.site_values_file,
+                                [this] { return membership_->store().status().leading; },
+                                [this](const std::string& node) { return api_->kubelet_of(node); }};
+  manifests_ = std::make_unique<ServerManifests>(options_, std::move(server), std::move(source));
+  alerts_->describe_manifests = [this] { return manifests_->summary(); };
   tasks_.spawn("apply manifests", safe_mode_.run_part(kManifestsPart, manifests_->run()));
   return ok();
 }

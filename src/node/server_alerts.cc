@@ -3,6 +3,7 @@
 #include "component_manager.h"
 #include "mk/instance/health_notes.h"
 #include "mk/instance/host.h"
+#include "mk/rt/contain.h"
 #include "server_address.h"
 
 namespace mk::node {
@@ -61,6 +62,14 @@ bool ServerAlerts::works() const {
     if (each.voter && each.reachable && each.stores) ++storing;
   }
   return has_leader && 2 * storing > voters;
+}
+
+rt::Task<std::string> ServerAlerts::revision() {
+  constexpr auto kPatience = std::chrono::seconds(5);
+  if (!describe_manifests) co_return "";
+  const auto text = co_await rt::with_timeout(*process_.clock, kPatience,
+                                              rt::contain("manifests", "their state", describe_manifests()));
+  co_return text && text->ok() ? **text : "revision unknown";
 }
 
 net::ClientOptions ServerAlerts::connection() const {

@@ -27,6 +27,8 @@ class ServerAlerts : private alerts::Server {
   rt::Task<> stop();
   void api_started() { has_api_ = true; }
   rt::Task<Result<api::Json>> operate(apiserver::OperationCall call);
+  // It is set once the server applies manifests.
+  std::function<rt::Task<std::string>()> describe_manifests;
 
  private:
   std::uint64_t id() const override { return files_.server_id; }
@@ -34,6 +36,7 @@ class ServerAlerts : private alerts::Server {
   bool works() const override;
   net::ClientOptions connection() const override;
   rt::Task<Result<api::Json>> health() override { return health_(); }
+  rt::Task<std::string> revision() override;
 
   instance::Process& process_;
   const instance::Options& options_;

@@ -12,6 +12,7 @@
 #include "mk/instance/host.h"
 #include "mk/node/commands.h"
 #include "server_alerts.h"
+#include "source/settings.h"
 #include "worker.h"
 
 namespace mk::node {
@@ -19,6 +20,7 @@ namespace mk::node {
 Result<ServerSetup> read_server_setup(const instance::Options& options) {
   MK_TRY(as_setting(backup::check_settings(options)));
   MK_TRY(as_setting(alerts::check_settings(alert_settings(options))));
+  MK_TRY(read_source_settings(options));
   ServerSetup out;
   MK_ASSIGN(out.network, instance::check_network(options));
   out.audit = {options.audit_log_path, options.audit_policy_file, options.audit_log_maxsize,

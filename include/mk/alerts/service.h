@@ -52,6 +52,8 @@ class Server {
   virtual bool works() const = 0;
   virtual net::ClientOptions connection() const = 0;  // to its own API, as an administrator
   virtual rt::Task<Result<api::Json>> health() = 0;   // in the form of doctor::kHealthPath
+  // The revision of the site's manifests and its health, in a few words of ASCII. It may be "".
+  virtual rt::Task<std::string> revision() = 0;
 };
 
 class Service {

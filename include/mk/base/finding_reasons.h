@@ -278,6 +278,12 @@ inline constexpr FindingReasonRow kFindingReasons[] = {
     {"ManifestObjectsKept", Severity::kWarning,
      "a file of the manifest directory is empty, or has lost an object that mk [does not "
      "delete](workloads.md#manifests-in-a-folder)"},
+    {"RevisionNotApplied", Severity::kWarning,
+     "a revision of the [source](../many-sites.md) is invalid, or its images cannot be pulled"},
+    {"RevisionNotReady", Severity::kWarning,
+     "the workloads of a new revision have not become ready within two minutes"},
+    {"RevisionHeld", Severity::kNote, "`mk source hold` keeps the site at one revision"},
+    {"SiteValuesDiffer", Severity::kWarning, "a server has other values of the site than those in force"},
     {"FailingCondition", Severity::kWarning, "an object of another kind has a failing condition"},
     {"RepeatedWarning", Severity::kWarning, "a warning event keeps repeating"},
     {"Affected", Severity::kNote, "a consequence of another finding, which is shown only below that finding"},
@@ -293,7 +299,9 @@ inline constexpr FindingReasonRow kFindingReasons[] = {
      "a [receiver of alerts](../alerts.md) or the heartbeat URL does not accept mk's requests"},
     // Work that mk retries
     {"ReconcileFailed", Severity::kWarning, "a controller cannot reconcile an object"},
-    {"ManifestFailed", Severity::kWarning, "a file of the manifest directory cannot be applied"},
+    {"ManifestFailed", Severity::kWarning,
+     "a file of the manifest directory or the source cannot be applied"},
+    {"SourceUnreachable", Severity::kWarning, "the source of the manifests cannot be polled"},
     {"AuditFailed", Severity::kWarning, "audit events cannot be written"},
     {"CompactionFailed", Severity::kWarning, "the store cannot be compacted"},
     {"EncryptionFailed", Severity::kWarning, "objects cannot be rewritten with a new encryption key"},

@@ -28,6 +28,7 @@ int show_history(std::vector<std::string> arguments);
 int check(std::vector<std::string> arguments);
 int doctor(std::vector<std::string> arguments);
 int alert(std::vector<std::string> arguments);
+int follow_source(std::vector<std::string> arguments);
 int cleanup(std::vector<std::string> arguments);
 int leave(std::vector<std::string> arguments);
 int stop_pods(std::vector<std::string> arguments);

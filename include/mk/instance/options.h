@@ -93,6 +93,8 @@ struct Options {
   int backup_namespace_seconds = 2 * 3600, backup_node_seconds = 6 * 3600, backup_memory = 0;
   // manifests (src/node/server_manifests.h)
   std::string site_values_file = "/etc/mk/site.env";
+  std::string source_url, source_folder, source_key_file, source_window;
+  int source_poll_seconds = 300;
   // alerts (mk/alerts/service.h)
   std::vector<std::string> alert_receivers;
   std::string alert_heartbeat_url;

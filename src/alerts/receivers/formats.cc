@@ -47,7 +47,13 @@ std::string header_value(std::string_view text, std::string_view separator) {
   return join(words, separator);
 }
 
-void format_webhook(net::Submission& out, std::string_view site, Notices notices) {
+// The state has no character that a chat needs escaped.
+std::string text_of(const Site& site, Notices notices, std::size_t bytes_max, Escape escape = nullptr) {
+  const std::string footer = site.state.empty() ? "" : "\n\nSite: " + site.state;
+  return body_of(notices, bytes_max - footer.size(), escape) + footer;
+}
+
+void format_webhook(net::Submission& out, const Site& site, Notices notices) {
   api::JsonArray alerts;
   for (const Notice& notice : notices.first(std::min(notices.size(), kWebhookAlertsMax))) {
     api::JsonObject item = alert_json(notice.alert);
@@ -56,21 +62,22 @@ void format_webhook(net::Submission& out, std::string_view site, Notices notices
   }
   const std::size_t omitted = notices.size() - alerts.size();
   out.headers = {kJsonHeader};
-  out.body = api::to_json(api::JsonObject{{"site", api::text(site)},
-                                          {"title", title_of(site, notices)},
-                                          {"text", body_of(notices, kLongTextBytes)},
+  out.body = api::to_json(api::JsonObject{{"site", api::text(site.name)},
+                                          {"state", api::text(site.state)},
+                                          {"title", title_of(site.name, notices)},
+                                          {"text", text_of(site, notices, kLongTextBytes)},
                                           {"alerts", std::move(alerts)},
                                           {"omitted", omitted}});
 }
 
-void format_ntfy(net::Submission& out, std::string_view site, Notices notices) {
+void format_ntfy(net::Submission& out, const Site& site, Notices notices) {
   int priority = 2;  // without a sound; 3 is ntfy's default
   for (const Notice& notice : notices)
     if (!notice.is_over()) priority = std::max(priority, notice.alert.content.is_critical ? 4 : 3);
   out.headers = {"Content-Type: text/plain; charset=utf-8",
-                 "X-Title: " + header_value(title_of(site, notices), " "),
+                 "X-Title: " + header_value(title_of(site.name, notices), " "),
                  fmt::format("X-Priority: {}", priority)};
-  out.body = body_of(notices, kNtfyBytes);
+  out.body = text_of(site, notices, kNtfyBytes);
 }
 
 // The text stands in a code block, in which chat programs apply no markup. A backtick could end that block,
@@ -101,13 +108,13 @@ Chat chat_of(std::string_view url) {
   return has("/hooks/") ? Chat::kCompatible : Chat::kSlack;  // Mattermost and Rocket.Chat
 }
 
-void format_chat(net::Submission& out, std::string_view site, Notices notices) {
+void format_chat(net::Submission& out, const Site& site, Notices notices) {
   const Chat chat = chat_of(out.url);
   const Escape escape = chat == Chat::kSlack ? escape_for_slack : escape_for_chat;
-  const std::string head = "```\n" + escape(title_of(site, notices)) + "\n\n", tail = "\n```";
+  const std::string head = "```\n" + escape(title_of(site.name, notices)) + "\n\n", tail = "\n```";
   api::JsonObject body;
   body[chat == Chat::kDiscord ? "content" : "text"] =
-      head + body_of(notices, kChatBytes - head.size() - tail.size(), escape) + tail;
+      head + text_of(site, notices, kChatBytes - head.size() - tail.size(), escape) + tail;
   if (chat == Chat::kDiscord) body["allowed_mentions"] = api::JsonObject{{"parse", api::JsonArray()}};
   if (chat == Chat::kSlack)
     for (const char* option : {"unfurl_links", "unfurl_media"}) body[option] = false;
@@ -117,7 +124,7 @@ void format_chat(net::Submission& out, std::string_view site, Notices notices) {
 
 // Alertmanager resolves an alert at endsAt, unless it is sent again. A day keeps a broken line from looking
 // like a repair.
-void format_alertmanager(net::Submission& out, Notices notices, std::int64_t now) {
+void format_alertmanager(net::Submission& out, const Site& site, Notices notices, std::int64_t now) {
   api::JsonArray alerts;
   for (const Notice& notice : notices) {
     const Alert& alert = notice.alert;
@@ -131,6 +138,7 @@ void format_alertmanager(net::Submission& out, Notices notices, std::int64_t now
     if (!content.node.empty()) labels["node"] = content.node;
     api::JsonObject annotations{{"summary", content.reason + ": " + content.subject},
                                 {"description", content.text}};
+    if (!site.state.empty()) annotations["state"] = site.state;
     if (!content.advice.empty()) annotations["advice"] = content.advice;
     if (!content.affects.empty()) annotations["affects"] = content.affects;
     const std::int64_t lifetime = content.reason == kTestReason ? 5 * kMinute : kDay;
@@ -145,13 +153,13 @@ void format_alertmanager(net::Submission& out, Notices notices, std::int64_t now
 }
 
 // In base64, no line is too long or consists of a dot, and the server needs no extension.
-void format_mail(net::Submission& out, std::string_view site, Notices notices, std::int64_t now) {
+void format_mail(net::Submission& out, const Site& site, Notices notices, std::int64_t now) {
   constexpr std::size_t kLineLength = 76;
   std::vector<std::string> lines{
       fmt::format("Date: {:%a, %d %b %Y %H:%M:%S} +0000", fmt::gmtime(static_cast<std::time_t>(now))),
       "From: " + out.sender,
       "To: " + join(out.recipients, ",\r\n "),
-      "Subject: " + header_value(title_of(site, notices), "\r\n "),
+      "Subject: " + header_value(title_of(site.name, notices), "\r\n "),
       fmt::format("Message-ID: <{}{}>", random_token(32), out.sender.substr(out.sender.find('@'))),
       "Auto-Submitted: auto-generated",
       "MIME-Version: 1.0",
@@ -159,7 +167,7 @@ void format_mail(net::Submission& out, std::string_view site, Notices notices, s
       "Content-Transfer-Encoding: base64",
       ""};
   const std::string encoded =
-      base64_encode(replace_all(body_of(notices, kLongTextBytes) + "\n", "\n", "\r\n"));
+      base64_encode(replace_all(text_of(site, notices, kLongTextBytes) + "\n", "\n", "\r\n"));
   for (std::size_t at = 0; at < encoded.size(); at += kLineLength)
     lines.push_back(encoded.substr(at, kLineLength));
   out.body = join(lines, "\r\n") + "\r\n";
@@ -183,7 +191,22 @@ api::JsonObject alert_json(const Alert& alert) {
   return out;
 }
 
-net::Submission format_message(const Receiver& receiver, std::string_view site, Notices notices,
+// The request stays a GET, which every monitor takes. Healthchecks logs the user agent, and Uptime Kuma shows
+// the parameter msg that its URLs have.
+net::Submission format_heartbeat(const Receiver& receiver, const Site& site) {
+  net::Submission out = receiver.target;
+  const std::string text = "site " + site.name + "; " + site.state;
+  out.headers.push_back("User-Agent: mk (" + header_value(text, " ") + ")");
+  for (const std::string_view parameter : {"?msg=", "&msg="}) {
+    const auto at = out.url.find(parameter);
+    if (at == std::string::npos) continue;
+    const auto begin = at + parameter.size();
+    out.url.replace(begin, out.url.find('&', begin) - begin, url_encode(text));
+  }
+  return out;
+}
+
+net::Submission format_message(const Receiver& receiver, const Site& site, Notices notices,
                                std::int64_t now) {
   MK_ASSERT(!notices.empty());
   net::Submission out = receiver.target;
@@ -198,13 +221,13 @@ net::Submission format_message(const Receiver& receiver, std::string_view site, 
       format_chat(out, site, notices);
       break;
     case Receiver::Kind::kAlertmanager:
-      format_alertmanager(out, notices, now);
+      format_alertmanager(out, site, notices, now);
       break;
     case Receiver::Kind::kMail:
       format_mail(out, site, notices, now);
       break;
     case Receiver::Kind::kHeartbeat:
-      break;
+      return format_heartbeat(receiver, site);
   }
   return out;
 }

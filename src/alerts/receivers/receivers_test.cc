@@ -106,7 +106,8 @@ TEST_CASE("An answer that repeats a secret is redacted") {
 TEST_CASE("A message has the site, the cause and the advice") {
   const std::vector<Notice> notices{
       notice_about("pod shop/db-0", "it exits with 1", "mk kubectl logs db-0 && true")};
-  const net::Submission message = format_message(receiver_of("ntfy+https://h.example/t"), "till", notices, 0);
+  const net::Submission message =
+      format_message(receiver_of("ntfy+https://h.example/t"), {"till"}, notices, 0);
   CHECK(message.headers[1] == "X-Title: till: CrashLoopBackOff: pod shop/db-0");
   CHECK(message.body ==
         "WARNING CrashLoopBackOff: pod shop/db-0\nCause: it exits with 1\nSince: 1970-01-01T00:00:00Z\n"
@@ -126,7 +127,7 @@ TEST_CASE("Seeded foreign text stays text, and every message stays within its re
       notices.push_back(
           notice_about(from_parts(*random, kParts, 60), from_parts(*random, kParts, 200), advice));
     const auto format = [&notices](const char* url) {
-      return format_message(receiver_of(url), "till", notices, 0);
+      return format_message(receiver_of(url), {"till"}, notices, 0);
     };
 
     const net::Submission ntfy = format("ntfy+https://h.example/t");
@@ -163,7 +164,7 @@ TEST_CASE("Each chat gets only the fields that it documents, and no mention") {
   const std::vector<Notice> notices{notice_about("pod shop/a", "<users/all> <!here> @everyone a<b", "")};
   const auto body_for = [&notices](const std::string& path) {
     const net::Submission message =
-        format_message(receiver_of("slack+https://h.example" + path), "till", notices, 0);
+        format_message(receiver_of("slack+https://h.example" + path), {"till"}, notices, 0);
     for (const char* mention : {"<users/", "<!", "@everyone"})
       CHECK(message.body.find(mention) == std::string::npos);
     return api::parse_json(message.body, own_data()).value().as_object();

@@ -1,8 +1,8 @@
 #include <fmt/core.h>
 #include <catch2/catch.hpp>
 
+#include "mk/controller/plan_window.h"
 #include "upgradeplan/drain.h"
-#include "upgradeplan/window.h"
 
 using namespace mk;
 using namespace controller::upgradeplan;

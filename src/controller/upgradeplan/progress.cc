@@ -10,8 +10,8 @@
 #include "mk/api/selector.h"
 #include "mk/base/release.h"
 #include "mk/base/strings.h"
+#include "mk/controller/plan_window.h"
 #include "upgradeplan/drain.h"
-#include "upgradeplan/window.h"
 
 namespace mk::controller::upgradeplan {
 namespace {

@@ -1,4 +1,4 @@
-#include "upgradeplan/window.h"
+#include "mk/controller/plan_window.h"
 
 #include <fmt/core.h>
 

@@ -75,12 +75,17 @@ rt::Task<std::vector<RegistryAuth>> ImagePuller::credentials(api::Object pod, st
                     kPullSecretBytesMax >> 20, kPullCredentialsMax, key.name));
     break;
   }
-  const auto reference = parse_reference(image);
-  if (!reference.ok()) co_return out;
-  for (auto& auth : node_docker_auths({context_.options.data_dir, context_.options.shown_dir}, *reference))
+  for (auto& auth : co_await node_auths(context_, std::move(pod), std::move(image)))
     out.push_back(std::move(auth));
-  if (context_.credentials == nullptr) co_return out;
-  for (auto& auth : co_await context_.credentials->find(reference->name(), pod))
+  co_return out;
+}
+
+rt::Task<std::vector<RegistryAuth>> node_auths(PodContext& context, api::Object pod, std::string image) {
+  const auto reference = parse_reference(image);
+  if (!reference.ok()) co_return std::vector<RegistryAuth>();
+  auto out = node_docker_auths({context.options.data_dir, context.options.shown_dir}, *reference);
+  if (context.credentials == nullptr) co_return out;
+  for (auto& auth : co_await context.credentials->find(reference->name(), pod))
     out.push_back(std::move(auth));
   co_return out;
 }

@@ -60,6 +60,9 @@ class ImagePuller {
 // The credentials of a kubernetes.io/dockerconfigjson or dockercfg Secret that fit an image's registry.
 std::vector<RegistryAuth> registry_auths(const api::Object& secret, std::string_view image);
 
+// Those of the node's own files and credential providers.
+rt::Task<std::vector<RegistryAuth>> node_auths(PodContext& context, api::Object pod, std::string image);
+
 // The ids of the stored images that the pod's spec or status names. A pushed image is stored without its tag.
 std::set<std::string> images_named_by(corev1::Pod pod, const ImageStore& images);
 

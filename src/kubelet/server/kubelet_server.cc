@@ -11,6 +11,7 @@
 #include "mk/history/keeper.h"
 #include "mk/history/report.h"
 #include "mk/host/disk_use.h"
+#include "mk/kubelet/prefetch.h"
 #include "mk/net/account.h"
 #include "mk/net/gzip.h"
 #include "mk/restic/node_job.h"
@@ -189,6 +190,8 @@ rt::Task<Result<void>> KubeletServer::route(std::shared_ptr<net::Exchange> excha
   if (exchange->request().path() == restic::kJobPath && exchange->request().method == "POST" &&
       serve_volume_job)
     co_return co_await serve_volume_job(exchange);
+  if (exchange->request().path() == kPrefetchPath && exchange->request().method == "POST" && serve_prefetch)
+    co_return co_await serve_prefetch(exchange);
   if (what == "v2")
     co_return co_await serve_image(context_.pool, exchange, *context_.runtime.images,
                                    {parts.begin() + 1, parts.end()});

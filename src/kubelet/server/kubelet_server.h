@@ -25,6 +25,7 @@ class KubeletServer {
   Result<UniqueFd> connect_api_server();
   // Serves the jobs of backups, restores and moves.
   std::function<rt::Task<Result<void>>(std::shared_ptr<net::Exchange>)> serve_volume_job;
+  std::function<rt::Task<Result<void>>(std::shared_ptr<net::Exchange>)> serve_prefetch;
   int port() const { return server_ ? server_->port() : 0; }
 
  private:

@@ -9,6 +9,7 @@
 #include "mk/base/files.h"
 #include "mk/base/log.h"
 #include "mk/base/sys.h"
+#include "mk/node/source.h"
 #include "mk/rt/contain.h"
 
 namespace mk::node {
@@ -67,6 +68,12 @@ Result<SetFiles> read_set_files(const std::string& folder) {
                                kSetFilesMax, kSetBytesMax >> 20));
   }
   return out;
+}
+
+Result<std::string> revision_of_directory(const std::string& path) {
+  MK_ASSIGN(const SetFiles files, read_set_files(path));
+  if (files.empty()) return Error(Reason::kNotFound, path + " has no YAML or JSON file");
+  return revision_of(files);
 }
 
 rt::Task<> ManifestFolder::run() {

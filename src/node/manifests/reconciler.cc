@@ -42,6 +42,17 @@ rt::Task<FileErrors> find_contradictions(Applier& applier, const ManifestSet& se
   co_return out;
 }
 
+Result<void> check_not_from_source(const ManifestFile& file, const Records& records) {
+  Declared declared;
+  for (const Manifest& each : file.manifests) declared.add(each);
+  for (auto at = records.lower_bound(std::string(kSourceKeyPrefix)); at != records.end(); ++at) {
+    if (!at->first.starts_with(kSourceKeyPrefix)) break;
+    for (const std::string& object : at->second.objects)
+      if (declared.has(object)) return Error(Reason::kInvalid, object + ": the source has it too");
+  }
+  return ok();
+}
+
 FileErrors redacted(FileErrors errors, const ManifestSet& set) {
   constexpr std::size_t kErrorMax = 500;
   for (auto& [path, error] : errors)
@@ -58,7 +69,15 @@ std::string first_error(const FileErrors& errors) {
 }
 
 std::string Reconciler::key_of(const std::string& path) const {
-  return record_key(path);
+  constexpr std::size_t kKeyMax = 253;
+  return (std::string(origin_.is_source() ? kSourceKeyPrefix : "") + record_key(path)).substr(0, kKeyMax);
+}
+
+void Reconciler::name_records(const ManifestSet& set, const Records& records) {
+  paths_.clear();
+  for (const auto& [key, record] : records)
+    if (origin_.is_source() && key.starts_with(kSourceKeyPrefix)) paths_[key] = path_of_source_key(key);
+  for (const auto& [path, file] : set.files) paths_[key_of(path)] = path;
 }
 
 // Compares a file with what it had before, which shows a download that has failed.
@@ -66,6 +85,9 @@ Result<void> Reconciler::check_history(const ManifestFile& file, const AppliedFi
   if (earlier.objects.empty()) return ok();
   if (file.content == Content::kOther)
     return Error(Reason::kInvalid, "the file had objects, and is no manifest now");
+  if (origin_.is_source() && file.manifests.empty())
+    return Error(Reason::kInvalid, "the file had objects, and is empty now; to delete them, remove the file");
+  if (origin_.is_source()) return ok();
   // The last object of such a file may have lost fields too.
   if (file.manifests.empty() || !file.ends_within_line) return ok();
   Declared present;
@@ -80,13 +102,16 @@ Result<void> Reconciler::check_history(const ManifestFile& file, const AppliedFi
 rt::Task<FileErrors> Reconciler::check_set(const ManifestSet& set, const Records& records) {
   Applier applier(admin_, set);
   FileErrors out = co_await find_contradictions(applier, set);
+  if (origin_.is_source() && !set.has_objects()) out.emplace("", "it has no object");
   for (const auto& [path, file] : set.files) {
     Result<void> checked = file.error.empty() ? ok() : Error(Reason::kInvalid, file.error);
     if (const auto earlier = records.find(key_of(path)); checked.ok() && earlier != records.end())
       checked = check_history(file, earlier->second);
+    if (checked.ok() && origin_.yields_to_source) checked = check_not_from_source(file, records);
     if (checked.ok()) checked = co_await rt::contain("manifests", path, dry_run_file(applier, file));
     if (!checked.ok()) out.emplace(path, checked.error().message());
   }
+  if (out.size() > 1) out.erase("");  // A file's error is the cause.
   co_return out;
 }
 
@@ -119,6 +144,7 @@ rt::Task<FileErrors> Reconciler::apply_objects(const ManifestSet& set) {
     for (const auto& [path, file] : set.files)
       for (const Manifest& each : file.manifests) {
         if (stage_of(each.gvk) != stage) continue;
+        if (!origin_.may_write()) co_return FileErrors{{"", "another server has taken the lead"}};
         if (const auto applied = co_await applier.apply(each); !applied.ok())
           out.emplace(path, applied.error().message());
       }
@@ -141,6 +167,7 @@ rt::Task<Result<Reconciler::Fate>> Reconciler::settle(Applier& applier, std::str
   if (pruning == Pruning::kNothing) co_return Fate::kKept;
   MK_CO_ASSIGN(const bool is_safe, co_await is_safe_to_delete(admin_, recorded->gvk, *present));
   if (!is_safe) co_return Fate::kKept;
+  if (!origin_.may_write()) co_return Error(Reason::kConflict, "another server has taken the lead");
   client::DeleteOptions options;
   options.uid = present->uid();
   options.propagation = "Background";
@@ -175,12 +202,12 @@ rt::Task<FileErrors> Reconciler::prune(const ManifestSet& set, Records& records)
   const Declared declared(set);
   std::string blank_file;
   for (const auto& [path, file] : set.files)
-    if (file.content == Content::kBlank) blank_file = path;
+    if (file.content == Content::kBlank && !origin_.is_source()) blank_file = path;
   FileErrors out;
   for (const auto& [key, path] : paths_) {
     AppliedFile& record = records[key];
     // A failed download leaves a file without objects, so it is no evidence that the owner wants nothing.
-    if (set.files.at(path).manifests.empty()) {
+    if (!origin_.is_source() && set.files.at(path).manifests.empty()) {
       std::ranges::move(std::exchange(record.objects, {}), std::back_inserter(record.kept));
       continue;
     }
@@ -194,8 +221,7 @@ rt::Task<FileErrors> Reconciler::reconcile(const ManifestSet& set) {
   const auto loaded = co_await load_records(admin_);
   if (!loaded.ok()) co_return FileErrors{{"", loaded.error().message()}};
   Records stored = *loaded, records = stored;
-  paths_.clear();
-  for (const auto& [path, file] : set.files) paths_[key_of(path)] = path;
+  name_records(set, records);
   FileErrors errors = co_await check_set(set, records);
   if (errors.empty()) {
     co_await claim_objects(set, records);
@@ -234,9 +260,9 @@ void Reconciler::report_kept(const Records& records) {
     if (found == records.end() || found->second.kept.empty()) continue;
     const AppliedFile& record = found->second;
     const std::string subject = "manifest " + path;
-    kept_.report(key, record.objects.empty()
-                          ? empty_file_finding(subject, origin_.folder + "/" + path, record.kept)
-                          : lost_objects_finding(subject, record.kept));
+    const bool is_empty = record.objects.empty() && !origin_.is_source();
+    kept_.report(key, is_empty ? empty_file_finding(subject, origin_.folder + "/" + path, record.kept)
+                               : lost_objects_finding(subject, record.kept));
     reported.push_back(key);
   }
   for (const std::string& key : reported_)

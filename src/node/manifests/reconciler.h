@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <map>
 #include <string>
 #include <vector>
@@ -20,6 +21,11 @@ class Reconciler {
  public:
   struct Origin {
     std::string folder = {};  // of a server's directory, in which the objects of a removed file stay
+    bool yields_to_source = false;
+    std::function<bool()> may_write = [] { return true; };
+
+    // A revision of the source is known to be complete, so a removed file loses its objects.
+    bool is_source() const { return folder.empty(); }
   };
 
   // `admin` may do everything, and outlives the object. The sets outlive the tasks.
@@ -36,6 +42,7 @@ class Reconciler {
 
   std::string key_of(const std::string& path) const;
   Result<void> check_history(const ManifestFile& file, const AppliedFile& earlier) const;
+  void name_records(const ManifestSet& set, const Records& records);
   rt::Task<FileErrors> check_set(const ManifestSet& set, const Records& records);
   rt::Task<> claim_objects(const ManifestSet& set, Records& records);
   rt::Task<FileErrors> apply_objects(const ManifestSet& set);

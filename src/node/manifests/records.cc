@@ -51,14 +51,18 @@ bool Declared::has(std::string_view recorded) const {
 }
 
 std::string record_key(std::string_view path) {
-  constexpr std::size_t kKeyMax = 253;
   std::string out;
   for (const char c : path) {
     const bool is_plain =
         (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' || c == '.';
     out += is_plain ? std::string(1, c) : "_" + hex({&c, 1});
   }
-  return out.substr(0, kKeyMax);
+  return out;
+}
+
+std::string path_of_source_key(std::string_view key) {
+  const std::string escaped = replace_all(std::string(key.substr(kSourceKeyPrefix.size())), "_", "%");
+  return url_decode(escaped, false).value_or(escaped);
 }
 
 rt::Task<Result<Records>> load_records(client::Client& admin) {

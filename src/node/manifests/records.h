@@ -53,6 +53,9 @@ using Records = std::map<std::string, AppliedFile>;
 
 // The name of a file as a key of the ConfigMap.
 std::string record_key(std::string_view path);
+// The keys of the source's files begin with this, and no other key does.
+inline constexpr std::string_view kSourceKeyPrefix = "_source.";
+std::string path_of_source_key(std::string_view key);
 
 rt::Task<Result<Records>> load_records(client::Client& admin);
 // Writes only what differs from `before`, because other servers write the records of their own files.

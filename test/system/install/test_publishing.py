@@ -13,13 +13,13 @@ import urllib.error
 import urllib.request
 
 from lab import fixture, github, programs
+from lab.source import HASHED_TOKEN
 from lab.wait import eventually
 from oci_image import INDEX_TYPE, MANIFEST_TYPE, Image, Layer, write_tarball
 from test_install import ARCHITECTURE, PACKAGING, SCRIPT
 
 ARCHITECTURES = ("amd64", "arm64", "arm")
 USER = "workflow"
-HASHED_TOKEN = "$2b$04$g7GchFTytG9F45L.RTGZL.uAIOr7Kj19DdPMV69tP1e41k.6X51T."  # bcrypt of github.TOKEN
 
 
 class Publishing(unittest.TestCase):
