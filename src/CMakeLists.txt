@@ -33,6 +33,7 @@ add_subdirectory(console)
 add_subdirectory(upgrade)
 add_subdirectory(mirror)
 add_subdirectory(alerts)
+add_subdirectory(compose)
 # floor 5
 add_subdirectory(runtime)
 add_subdirectory(gateway)

@@ -321,12 +321,13 @@ bool is_job_verb(std::string_view verb) {
 }
 
 bool is_volume_verb(std::string_view verb) {
-  return verb == kOperationVerb || verb == "adopt" || verb == kRestoreObjectsVerb;
+  return verb == kOperationVerb || verb == "adopt" || verb == "examine" || verb == kRestoreObjectsVerb;
 }
 
 rt::Task<Result<api::Json>> run_requested_job(const Run& run, Status& status, Request& request) {
   if (request.verb == kRestoreObjectsVerb) co_return co_await restore_namespace(run, request);
   if (request.verb == "adopt") co_return co_await adopt_directory(run, request);
+  if (request.verb == "examine") co_return co_await examine_path(run, request);
   if (request.verb == kOperationVerb) co_return co_await operate_on_volumes(run, status, request);
   MK_CO_TRY(begin_request(request));
   MK_CO_TRY(check_backups_on(run.server.options));

@@ -1,5 +1,5 @@
 mk_room(cmd FLOOR 12 SMALL USES base rt api pki net netlink host client apiserver instance snapshots restic backup migration node podnetwork runtime volumes kubelet
-  kubectl console dns gateway doctor history alerts compat preflight rootless membership registry
+  kubectl console dns gateway doctor history alerts compat compose preflight rootless membership registry
   LINK mk_archive mk_re2
   BY_PATH source.cc)  # mk's own answers
 

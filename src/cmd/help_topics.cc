@@ -6,7 +6,7 @@ namespace mk::cmd {
 
 const std::vector<CommandGroup>& command_groups() {
   static const std::vector<CommandGroup> groups{
-      {"Common commands", "kubectl status doctor history console config check images"},
+      {"Common commands", "kubectl compose status doctor history console config check images"},
       {"Data and alerts", "backup volume snapshot alert source"},
       {"Machines", "server agent token node members devices migrate"},
       {"Access and security", "kubeconfig certificate secrets-encrypt"},
@@ -29,6 +29,11 @@ const std::vector<HelpTopic>& help_topics() {
        {"--name phone --role view --ttl 30d"},
        "name role namespace trust-group ttl address"},
       {"kubeconfig revoke", {"anna"}},
+      {"compose up",
+       {"--take-over", "-f compose.yaml -f production.yaml -p shop"},
+       "file project-name env-file profiles node take-over start-empty build pull timeout"},
+      {"compose convert", {""}, "file project-name env-file profiles with-secrets"},
+      {"compose down", {"-p shop"}, "file project-name env-file"},
       {"images push", {"shop.tar --name shop:v2"}, "name quiet"},
       {"images revert", {"shop", "shop cd197eb6d5a2"}},
       {"images import", {"shop.tar"}, "name"},

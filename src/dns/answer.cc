@@ -133,6 +133,12 @@ void Answerer::services(const Question& question, const Labels& labels, int dept
       zone_.service(key.ns, key.name) == nullptr)
     key.name = api::kGatewayService;
   const Service* service = zone_.service(key.ns, key.name);
+  // An alias may have dots, and never hides the name of a Service.
+  if (service == nullptr || labels.size() > 3) {
+    const std::string alias = join({labels.rbegin(), labels.rend() - 2}, ".");
+    if (const Service* aliased = zone_.service_with_alias(key.ns, alias))
+      return service_addresses(question, *aliased, answer);
+  }
   if (service == nullptr || labels.size() > (service->external_name.empty() ? 5 : 3)) {
     answer.rcode = kNxDomain;
     return;

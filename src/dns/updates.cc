@@ -77,6 +77,7 @@ void apply_service(rt::PayloadReader& in, Zone& zone) {
   service.external_name = in.text();
   service.cluster_ips = take_texts(in);
   service.ports = take_ports(in);
+  service.aliases = take_texts(in);
   zone.put_service(key, std::move(service));
 }
 
@@ -135,6 +136,7 @@ void append_service(std::string& out, const api::Key& key, const Service* servic
     rt::append_text(payload, service->external_name);
     append_texts(payload, service->cluster_ips);
     append_ports(payload, service->ports);
+    append_texts(payload, service->aliases);
   }
   rt::append_frame(out, kServiceUpdate, payload);
 }

@@ -4,6 +4,7 @@
 
 #include "configuration.h"
 #include "message.h"
+#include "mk/api/docker_options.h"
 #include "mk/api/views/corev1.h"
 #include "mk/api/views/discoveryv1.h"
 #include "mk/base/strings.h"
@@ -44,6 +45,9 @@ Service read_service(const api::Object& object) {
     return service;
   }
   service.ports = read_ports(spec.ports());
+  for (const std::string_view alias : split(object.annotation(api::docker::kAliases), ','))
+    if (api::docker::is_host_name(alias) && service.aliases.size() < api::docker::kAliasesMax)
+      service.aliases.push_back(to_lower(alias));
   service.headless = spec.cluster_ip() == "None";
   if (service.headless) return service;
   auto add = [&](std::string_view text) {
@@ -132,17 +136,25 @@ const Service* Zone::service(const std::string& ns, const std::string& name) con
   return it == services_.end() ? nullptr : &it->second;
 }
 
+const Service* Zone::service_with_alias(const std::string& ns, const std::string& alias) const {
+  const api::Key wanted(ns, alias);
+  const auto it = aliases_.lower_bound({wanted, ""});
+  return it == aliases_.end() || it->first != wanted ? nullptr : service(ns, it->second);
+}
+
 const std::vector<AddressName>* Zone::names_of(const std::string& bytes) const {
   const auto it = names_.find(bytes);
   return it == names_.end() ? nullptr : &it->second;
 }
 
 void Zone::index_addresses(const api::Key& key, const Service& service) {
+  for (const auto& alias : service.aliases) aliases_.emplace(api::Key(key.ns, alias), key.name);
   for (const auto& ip : service.cluster_ips) names_[ip].push_back(AddressName{key, ""});
   for (const auto& [name, slice] : service.slices) index_slice(key, slice);
 }
 
 void Zone::unindex_addresses(const api::Key& key, const Service& service) {
+  for (const auto& alias : service.aliases) aliases_.erase({api::Key(key.ns, alias), key.name});
   for (const auto& ip : service.cluster_ips) unname(ip, key, "");
   for (const auto& [name, slice] : service.slices) unindex_slice(key, slice);
 }

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <unordered_map>
 #include <vector>
@@ -34,6 +35,7 @@ struct Service {
   std::string external_name;             // of type ExternalName, else ""
   std::vector<std::string> cluster_ips;  // 4 or 16 bytes each; empty when headless
   std::vector<ServicePort> ports;
+  std::vector<std::string> aliases;     // its further names in the namespace, in lower case
   std::map<std::string, Slice> slices;  // by name
 };
 
@@ -66,6 +68,8 @@ class Zone {
   void erase_slice(const api::Key& key, const std::string& name);
 
   const Service* service(const std::string& ns, const std::string& name) const;
+  // The Service with this alias; the first by name, if several have it.
+  const Service* service_with_alias(const std::string& ns, const std::string& alias) const;
   bool has_namespace(const std::string& ns) const { return namespaces_.contains(ns); }  // has a Service in it
   const std::vector<AddressName>* names_of(const std::string& address_bytes) const;
   std::size_t services() const { return services_.size(); }
@@ -80,6 +84,8 @@ class Zone {
   std::unordered_map<api::Key, Service, api::KeyHash> services_;
   std::unordered_map<std::string, std::size_t> namespaces_;  // how many services each holds
   std::unordered_map<std::string, std::vector<AddressName>> names_;
+  std::set<std::pair<api::Key, std::string>>
+      aliases_;  // an alias in its namespace, and a Service that has it
   std::map<std::string, std::string, std::less<>> files_;
   std::shared_ptr<const Configuration> configuration_;
 };

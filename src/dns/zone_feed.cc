@@ -1,5 +1,6 @@
 #include "zone_feed.h"
 
+#include "mk/api/docker_options.h"
 #include "mk/api/endpoints.h"
 #include "mk/api/views/corev1.h"
 #include "mk/api/views/discoveryv1.h"
@@ -71,7 +72,9 @@ void ZoneFeed::on_service(const api::Object& before, const api::Object& after) {
   } else {
     changed_services_.insert(before.key());
   }
-  const std::size_t records = 1 + api::corev1::Service(after).spec().ports().size();
+  const api::corev1::Service service(after);
+  const auto aliases = std::ranges::count(service.metadata().annotations()[api::docker::kAliases], ',');
+  const std::size_t records = 1 + service.spec().ports().size() + static_cast<std::size_t>(aliases);
   for (const api::Key& other :
        after ? service_shares_.put(after, records) : service_shares_.erase(before.key()))
     mark_service(services_.get(other), false);

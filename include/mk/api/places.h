@@ -19,6 +19,26 @@ inline constexpr std::string_view kAdopted = "mk.io/adopted";
 // The volume still has that directory, which mk never deletes. A move ends this.
 bool is_adopted(const Object& volume);
 
+// Annotation of a claim: the directory that it is meant to adopt. No new volume is provisioned for it.
+inline constexpr std::string_view kAwaitsAdoption = "mk.io/awaits-adoption";
+// Annotation of a new local-path volume: its node creates the directory before a pod needs it.
+inline constexpr std::string_view kCreateDirectory = "mk.io/create-directory";
+
+// What a node has at a path, for someone who may want to adopt it.
+struct PathFacts {
+  std::string real_path;
+  bool is_directory = false;
+  bool has_files = false;  // It is a directory or a file that is not empty.
+  std::string obstacle;    // why it cannot be adopted; "" if nothing stands in the way
+
+  static void fields(auto&& field) {
+    field("realPath", &PathFacts::real_path);
+    field("isDirectory", &PathFacts::is_directory);
+    field("hasFiles", &PathFacts::has_files);
+    field("obstacle", &PathFacts::obstacle);
+  }
+};
+
 // Annotation of a Node, followed by a digest: "MACHINE:PATH", a hostPath that a pod has written to there.
 inline constexpr std::string_view kHostPathRecord = "host-path.mk.io/";
 // In place of MACHINE: the files were on a machine of another name, which is lost.

@@ -12,6 +12,7 @@ int run_program(std::vector<std::string> arguments);
 int kubectl(std::vector<std::string> arguments);
 int console(std::vector<std::string> arguments);
 int kubeconfigs(std::vector<std::string> arguments);
+int compose_project(std::vector<std::string> arguments);
 int images(std::vector<std::string> arguments);
 int devices(std::vector<std::string> arguments);
 int token(std::vector<std::string> arguments);

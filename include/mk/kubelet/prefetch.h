@@ -27,10 +27,12 @@ struct PrefetchRequest {
 struct PrefetchAnswer {
   bool is_final = false;
   std::string error = {};
+  std::string image_id = {};  // of the image that the node now has under that name
 
   static void fields(auto&& field) {
     field("final", &PrefetchAnswer::is_final);
     field("error", &PrefetchAnswer::error);
+    field("imageID", &PrefetchAnswer::image_id);
   }
 };
 

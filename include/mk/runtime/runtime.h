@@ -23,10 +23,11 @@ struct Mount {
       : host_path(std::move(host)), container_path(std::move(container)), read_only(ro) {}
   std::string host_path, container_path;
   bool read_only = false;
-  bool recursive_read_only = false;  // with read_only: what is mounted below it too
-  std::string propagation;           // "" (private), "HostToContainer", "Bidirectional"
-  bool has_pod_ids = false;          // its files belong to the pod's own users already (see SandboxConfig)
-  bool relabel = false;              // with SELinux, its files get the container's label
+  bool recursive_read_only = false;   // with read_only: what is mounted below it too
+  std::string propagation;            // "" (private), "HostToContainer", "Bidirectional"
+  bool has_pod_ids = false;           // its files belong to the pod's own users already (see SandboxConfig)
+  bool relabel = false;               // with SELinux, its files get the container's label
+  bool is_filled_from_image = false;  // If it is empty, it first gets what the image has at its path.
   std::string type;  // of a file system that is no bind mount ("tmpfs"); host_path is its source
   std::vector<std::string> options;  // in the place of what the fields above say; {}: those
 };
@@ -91,6 +92,7 @@ struct SecurityContext {
   std::optional<std::int64_t> run_as_user, run_as_group;
   std::string run_as_user_name;  // from the image, resolved in its /etc/passwd
   std::vector<std::int64_t> supplemental_groups;
+  std::vector<std::string> supplemental_group_names;  // resolved in the image's /etc/group
   bool only_these_groups = false;  // not those that the image's /etc/group has for the user
   bool privileged = false, read_only_root = false, no_new_privileges = false;
   std::vector<std::string> add_capabilities, drop_capabilities;  // "NET_ADMIN", "ALL"
@@ -106,6 +108,11 @@ struct SecurityContext {
 // The names in the security context that are no capabilities.
 std::vector<std::string> unknown_capabilities(const SecurityContext& security);
 
+struct ResourceLimit {
+  std::string name;                 // "nofile"
+  std::int64_t soft = 0, hard = 0;  // -1 is unlimited.
+};
+
 struct ContainerConfig {
   std::string name;               // within the pod
   std::uint32_t attempt = 0;      // restart count
@@ -120,6 +127,7 @@ struct ContainerConfig {
   std::string log_path;  // absolute; CRI format, written by the pod's supervisor
   bool stdin = false, stdin_once = false, tty = false;
   LinuxResources resources;
+  std::vector<ResourceLimit> rlimits;  // The process inherits the others from mk.
   int oom_score_adj = 0;
   SecurityContext security;
   int stop_signal = 15;
@@ -372,6 +380,9 @@ class ImageStore {
     return find(reference);
   }
   virtual std::vector<ImageInfo> list() const = 0;
+  // The paths of the image's VOLUMEs, and the command of its HEALTHCHECK. Either may be empty.
+  virtual std::vector<std::string> volumes(const std::string& /*id*/) const { return {}; }
+  virtual std::vector<std::string> health_check(const std::string& /*id*/) const { return {}; }
   // Asks the registry, then pulls and unpacks what is missing. Tries the credentials in order. Errors:
   // kNotFound (no such image or tag), kForbidden, kServiceUnavailable, kInvalid (digest does not match). A
   // pull stops when its last caller is cancelled.

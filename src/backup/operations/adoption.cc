@@ -115,6 +115,23 @@ rt::Task<Result<void>> check_unshared(const Run& run, api::Object volume, api::O
 
 }  // namespace
 
+rt::Task<Result<api::Json>> examine_path(const Run& run, Request& request) {
+  MK_CO_ASSIGN(const Adoption asked, api::record::decode<Adoption>(request.body));
+  if (!asked.path.starts_with('/')) co_return Error(Reason::kInvalid, "the path must be absolute");
+  MK_CO_ASSIGN(const api::Object node,
+               co_await run.server.admin.get(api::resources::kNodes, api::Key("", asked.node)));
+  const restic::JobItem question{.path = asked.path};
+  MK_CO_ASSIGN(const auto answers, co_await run.examine(asked.node, {question}));
+  const restic::Outcome& found = answers.front();
+  if (found.real_path.empty()) co_return Error(Reason::kServiceUnavailable, found.error);
+  api::places::PathFacts out{found.real_path, found.is_directory, found.has_files, found.error};
+  const api::Object volume = adopted_volume(new_claim(api::Key("default", "new")), node, found.real_path);
+  const auto unshared = co_await check_unshared(run, volume, node);
+  if (!unshared.ok() && !unshared.error().is(Reason::kConflict)) co_return unshared.error();
+  if (!unshared.ok()) out.obstacle = unshared.error().message();
+  co_return api::record::encode(out);
+}
+
 rt::Task<Result<api::Json>> adopt_directory(const Run& run, Request& request) {
   MK_CO_ASSIGN(const Adoption asked, api::record::decode<Adoption>(request.body));
   const api::Key key(asked.ns, asked.claim);
@@ -135,16 +152,19 @@ rt::Task<Result<api::Json>> adopt_directory(const Run& run, Request& request) {
   if (present && api::places::is_adopted(present) && refers_to(present, claim) && !claim.deleting() &&
       data_node(present) == node.name() && volumes::directory_of(present) == path)
     co_return result;
-  if (present || claim.deleting() || !claim.annotation(kBindCompleted).empty() ||
-      !claim.annotation(kSelectedNode).empty())
+  const bool is_being_provisioned =
+      !claim.annotation(kSelectedNode).empty() && !claim.find_annotation(api::places::kAwaitsAdoption);
+  if (present || claim.deleting() || !claim.annotation(kBindCompleted).empty() || is_being_provisioned)
     co_return Error(
         Reason::kAlreadyExists,
         fmt::format("claim {} has a volume already; delete the claim, or choose another name", key.str()));
   if (corev1::PersistentVolumeClaim(claim).spec().volume_mode() == corev1::PersistentVolumeMode::kBlock)
     co_return Error(Reason::kInvalid, fmt::format("claim {} asks for a block device", key.str()));
   if (name.empty()) name = "pvc-" + new_uid();
-  const api::Object bound = api::edited(corev1::PersistentVolumeClaim(claim),
-                                        [&name](auto& draft) { draft.spec().volume_name().set(name); });
+  const api::Object bound = api::edited(corev1::PersistentVolumeClaim(claim), [&name](auto& draft) {
+    draft.spec().volume_name().set(name);
+    draft.metadata().annotations()[api::places::kAwaitsAdoption].erase();
+  });
   MK_CO_TRY(co_await check_unshared(run, adopted_volume(bound, node, path), node));
   if (request.is_withdrawn) co_return Error(Reason::kConflict, "the request was withdrawn");
   request.has_begun = true;

@@ -8,4 +8,7 @@ namespace mk::backup {
 // result has the normal form of the `path`. A repetition finishes an interrupted request.
 rt::Task<Result<api::Json>> adopt_directory(const Run& run, Request& request);
 
+// Describes the `path` of a `node` as api::places::PathFacts, and changes nothing.
+rt::Task<Result<api::Json>> examine_path(const Run& run, Request& request);
+
 }  // namespace mk::backup

@@ -147,6 +147,12 @@ rt::Task<Result<void>> LocalPathProvisioner::provision(Object claim) {
   const auto storage_class = classes_.get(api::Key("", class_of(claim)));
   if (!storage_class || storagev1::StorageClass(storage_class).provisioner() != kLocalPath) co_return ok();
   const std::string node_name(claim.annotation(kSelectedNode));
+  if (const auto directory = claim.find_annotation(api::places::kAwaitsAdoption)) {
+    event(claim, "Warning", "ProvisioningFailed",
+          fmt::format("the claim waits for an existing directory; run `mk volume adopt {} NODE {}`",
+                      claim.key().str(), *directory));
+    co_return ok();
+  }
   if (node_name.empty()) {
     if (storagev1::StorageClass(storage_class).volume_binding_mode() !=
         storagev1::VolumeBindingMode::kWaitForFirstConsumer)

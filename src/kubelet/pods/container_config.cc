@@ -20,6 +20,7 @@
 #include "pods/actions.h"
 #include "pods/app_armor.h"
 #include "pods/applied_resources.h"
+#include "pods/as_docker.h"
 #include "pods/shutdown_plan.h"
 #include "pods/sysctls.h"
 #include "status/container_status.h"
@@ -323,6 +324,12 @@ rt::Task<Result<ContainerConfig>> make_container_config(PodContext& context, Pod
                                                         api::Object pod, std::string container,
                                                         std::uint32_t attempt, ImageInfo image,
                                                         std::vector<std::string> pod_ips) {
+  MK_CO_ASSIGN(auto as_docker, api::docker::options_of(pod));
+  const auto is_it = [&container](corev1::Container each) { return each.name() == container; };
+  if (!corev1::Pod(pod).spec().containers().find_if(is_it)) as_docker.reset();
+  if (as_docker)
+    pod = with_image_volumes(pod, container, context.runtime.images->volumes(image.id), *as_docker);
+  if (as_docker && !as_docker->user.empty()) image.user = as_docker->user;
   const auto spec = find_container_spec(pod, container);
   MK_ASSERT(spec);
   ContainerConfig out;
@@ -352,7 +359,7 @@ rt::Task<Result<ContainerConfig>> make_container_config(PodContext& context, Pod
   EnvironmentMemory memory(pod.ns());
   EnvironmentInputs inputs;
   inputs.downward = DownwardInputs{pod, context.allocatable, context.options.node_ips, pod_ips};
-  inputs.services = context.services.all();
+  if (!as_docker) inputs.services = context.services.all();
   MK_CO_ASSIGN(inputs.objects, co_await read_references(context, pod, spec, memory));
   MK_CO_ASSIGN(inputs.files, co_await read_env_files(context, volumes, spec, memory));
   MK_CO_ASSIGN(const Variables variables, make_environment(spec, inputs));
@@ -389,6 +396,7 @@ rt::Task<Result<ContainerConfig>> make_container_config(PodContext& context, Pod
     if (!path.starts_with('/')) path.insert(0, "/");
   }
   MK_CO_TRY(check_mount_point(out.mounts.back().container_path, termination));
+  if (as_docker) MK_CO_TRY(apply_docker_options(context, pod, *as_docker, variables, out));
   co_return out;
 }
 

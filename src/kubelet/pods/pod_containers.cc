@@ -6,6 +6,7 @@
 #include "devices/device_plugins.h"
 #include "mk/base/utf8.h"
 #include "pods/applied_resources.h"
+#include "pods/as_docker.h"
 #include "pods/container_config.h"
 #include "pods/pod_worker.h"
 #include "pods/resize.h"
@@ -146,8 +147,12 @@ rt::Task<PodWorker::Effect> PodWorker::create_sandbox() {
   if (context_.options.offline()) config.preferred_ip = spec().status().pod_ip();
   Result<SandboxStatus> made = Error(Reason::kUnknown, "");
   auto handler = co_await runtime_handler(context_, granted);
-  if (auto written = co_await volumes_.write_sandbox_files(granted); !written.ok()) {
-    made = std::move(written).error();
+  Result<void> prepared = co_await volumes_.write_sandbox_files(granted);
+  if (prepared.ok() && granted.find_annotation(api::docker::kOptions))
+    prepared = co_await context_.pool.run(
+        std::bind_front(check_ports_free, config.ports, context_.options.cluster_dns));
+  if (!prepared.ok()) {
+    made = std::move(prepared).error();
   } else if (handler.ok()) {
     config.handler = *handler;
     note_missing_second_network(context_, granted, config);

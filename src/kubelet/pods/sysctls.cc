@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "mk/api/docker_options.h"
 #include "view/pod_view.h"
 
 namespace mk::kubelet {
@@ -48,7 +49,9 @@ std::optional<ReasonMessage> refuse_sysctls(corev1::Pod pod, const std::vector<s
   for (const auto sysctl : pod.spec().security_context().sysctls()) {
     const std::string name = sysctl_name(sysctl.name());
     std::string_view why;
-    if (!allowed(name, unsafe))
+    const bool is_of_docker =
+        pod.metadata().annotations().contains(api::docker::kOptions) && api::docker::is_own_sysctl(name);
+    if (!is_of_docker && !allowed(name, unsafe))
       why = "not allowlisted";
     else if (name.starts_with("net.") && host_network(pod))
       why = "not allowed with host net enabled";

@@ -36,7 +36,8 @@ Result<std::vector<std::string>> command_of(corev1::ExecAction exec, corev1::Con
 
 rt::Task<ActionResult> run_exec(ActionEnvironment context, ActionTarget target, corev1::ExecAction exec,
                                 rt::Duration timeout, Purpose purpose) {
-  auto argv = command_of(exec, target.container, purpose);
+  if (target.command && target.command->empty()) co_return ActionResult{kSuccess};
+  auto argv = target.command ? *target.command : command_of(exec, target.container, purpose);
   if (!argv.ok()) co_return ActionResult{kError, argv.error().message()};
   auto result = co_await context.containers.exec_sync(target.container_id, std::move(*argv), timeout,
                                                       runtime::kExecOutputMax);

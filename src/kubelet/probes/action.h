@@ -26,10 +26,15 @@ struct ActionEnvironment {
   ContainerRuntime& containers;
 };
 
+// Annotation of a container in the runtime: a JSON list that replaces the command of its readiness probe. An
+// empty one always succeeds.
+inline constexpr const char* kReadinessCommandAnnotation = "mk.io/readiness-command";
+
 // Where an action is aimed at.
 struct ActionTarget {
   std::string container_id, pod_ip;
-  corev1::Container container;  // for named ports and variables
+  corev1::Container container;                           // for named ports and variables
+  std::optional<std::vector<std::string>> command = {};  // in place of that of an exec action
 };
 
 // Runs the exec, httpGet, tcpSocket or grpc of a probe. HTTP is redirected within the same host only; to

@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include "context/events.h"
+#include "mk/api/record.h"
 #include "mk/rt/contain.h"
 #include "probes/action.h"
 #include "view/snapshot.h"
@@ -48,6 +49,9 @@ void Prober::begin(const api::Object& pod, corev1::Container container, const Co
   const bool same = seen.container_id() == "mk://" + status.id;
   const bool was_started = same && seen.started().is_true(), was_ready = same && seen.ready();
   Probe base{ProbeType::kReadiness, pod, status.name, status.id, pod_ip, {}, container, status.started_at};
+  if (const auto own = status.annotations.find(kReadinessCommandAnnotation); own != status.annotations.end())
+    if (auto command = api::record::parse<std::vector<std::string>>(own->second, own_data()); command.ok())
+      base.readiness_command = std::move(*command);
   const auto startup = container.startup_probe();
   const auto readiness = container.readiness_probe();
   if (!startup || was_started) started_.insert(status.id);
@@ -135,6 +139,7 @@ rt::Task<ActionResult> Prober::ask(const Probe& probe, rt::Duration timeout) {
   ActionResult out{ActionOutcome::kError};
   for (int attempt = 0; attempt < kAttempts && out.outcome == ActionOutcome::kError; ++attempt) {
     ActionTarget target{probe.container_id, probe.pod_ip, probe.definition};
+    if (probe.type == ProbeType::kReadiness) target.command = probe.readiness_command;
     out = co_await run_probe(environment, std::move(target), probe.spec, timeout);
   }
   co_return out;

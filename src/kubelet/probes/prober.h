@@ -45,6 +45,7 @@ class Prober {
     corev1::Probe spec;
     corev1::Container definition;
     rt::WallTime container_started;
+    std::optional<std::vector<std::string>> readiness_command = {};
   };
 
   void begin(const api::Object& pod, corev1::Container container, const ContainerStatus& status,

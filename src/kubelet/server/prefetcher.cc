@@ -33,7 +33,8 @@ rt::Task<Result<void>> Prefetcher::pull(PrefetchRequest request) {
 rt::Task<> Prefetcher::pull_into(PrefetchRequest request, std::shared_ptr<PrefetchAnswer> answer) {
   const std::string image = request.image;
   const auto pulled = co_await rt::contain("kubelet", "prefetch of " + image, pull(std::move(request)));
-  *answer = {true, pulled.ok() ? "" : pulled.error().message()};
+  *answer = {true, pulled.ok() ? "" : pulled.error().message(),
+             context_.runtime.images->find(image).value_or(ImageInfo()).id};
   pull_ended_.notify_all();
 }
 

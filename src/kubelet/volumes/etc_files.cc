@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "mk/api/docker_options.h"
 #include "mk/base/strings.h"
 
 namespace mk::kubelet {
@@ -56,9 +57,15 @@ void apply_dns_config(Resolver& out, corev1::Pod pod) {
     set_option(out.options, std::string(option.name()), std::string(option.value()));
 }
 
+// A malformed annotation keeps the containers from starting.
+api::docker::Options docker_options_or_none(corev1::Pod pod) {
+  return api::docker::options_of(pod).value_or(std::nullopt).value_or(api::docker::Options());
+}
+
 }  // namespace
 
 std::string pod_hostname(corev1::Pod pod, const KubeletOptions& options) {
+  if (std::string own = docker_options_or_none(pod).hostname; !own.empty()) return own;
   if (const auto forced = pod.spec().hostname_override(); !forced.empty()) return std::string(forced);
   if (host_network(pod)) return options.hostname.empty() ? options.node_name : options.hostname;
   std::string name(non_empty_or(pod.spec().hostname(), pod.metadata().name()));
@@ -110,6 +117,8 @@ std::string make_hosts(corev1::Pod pod, const KubeletOptions& options, const std
     for (const auto name : alias.hostnames()) out += "\t" + std::string(name);
     out += "\n";
   }
+  for (const std::string& name : docker_options_or_none(pod).node_names)
+    for (const std::string& ip : options.node_ips) out += fmt::format("{}\t{}\n", ip, name);
   return out;
 }
 

@@ -4,6 +4,7 @@
 #include <fmt/core.h>
 #include <sys/stat.h>
 
+#include "mk/api/docker_options.h"
 #include "mk/base/files.h"
 #include "mk/base/sys.h"
 #include "mk/host/fs.h"
@@ -49,7 +50,13 @@ rt::Task<SetUp> sync_host_path(PodSite& site, Volume& volume, VolumeSource sourc
     places.try_emplace(each.name, each).first->second.is_written |= each.is_written;
   for (const auto& [name, place] : places)
     if (name.starts_with('/') && !has_nul(name)) MK_CO_TRY(co_await admit_host_path(site.context, place));
-  auto work = [path, type] { return prepare_host_path(path, type); };
+  // A directory in the place of an unplugged device would keep that device from appearing.
+  const bool is_device = path.starts_with("/dev/") && source.pod.find_annotation(api::docker::kOptions);
+  auto work = [path, type, is_device]() -> Result<void> {
+    if (is_device && !file_exists(path))
+      return Error(Reason::kNotFound, fmt::format("the device {} is not attached to the node", path));
+    return prepare_host_path(path, type);
+  };
   MK_CO_TRY(co_await site.context.pool.run(std::move(work)));
   volume.path = path;
   co_return ok();

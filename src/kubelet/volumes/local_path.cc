@@ -181,6 +181,8 @@ rt::Task<> LocalPaths::run() {
 
 rt::Task<Result<void>> LocalPaths::observe(api::Object volume) {
   if (context_.options.offline()) co_return ok();
+  if (volume.find_annotation(api::places::kCreateDirectory) && volume.annotation(kLocalPathData).empty())
+    co_return co_await prepare_local_directory(context_, std::move(volume));
   if (const std::string name(volume.name()); !enrolled_.contains(name)) {
     auto enroll = [directory = LocalDirectory(context_.options, volume)] { return directory.enroll(); };
     // A failure is repeated at the next change, and before a pod starts.

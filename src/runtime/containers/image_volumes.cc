@@ -58,4 +58,18 @@ Result<void> add_image_volumes(const std::string& folder, const std::vector<std:
   return ok();
 }
 
+Result<void> fill_mounts(const std::string& root, const std::vector<Mount>& mounts) {
+  for (const Mount& mount : mounts) {
+    if (!mount.is_filled_from_image) continue;
+    const UniqueFd folder(sys::open(root, O_PATH | O_DIRECTORY | O_CLOEXEC));
+    if (!folder) return sys_error("open", root);
+    const UniqueFd source =
+        open_below(folder.get(), mount.container_path, O_PATH | O_DIRECTORY, WayOut::kTurnsBack);
+    if (!source) continue;
+    if (auto filled = fill_if_empty(descriptor_path(source.get()), mount.host_path); !filled.ok())
+      return std::move(filled).error().wrap("copy the image's " + mount.container_path);
+  }
+  return ok();
+}
+
 }  // namespace mk::runtime

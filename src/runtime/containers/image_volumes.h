@@ -15,4 +15,8 @@ namespace mk::runtime {
 Result<void> add_image_volumes(const std::string& folder, const std::vector<std::string>& paths,
                                std::int64_t first_user, std::vector<Mount>& mounts);
 
+// Gives each empty mount that asks for it the image's files at its path. `root` is the root file system.
+// Blocking.
+Result<void> fill_mounts(const std::string& root, const std::vector<Mount>& mounts);
+
 }  // namespace mk::runtime

@@ -72,6 +72,7 @@ struct BundleWork {
     cdi::edit_config(edits, pod, seen);
     MK_TRY(add_image_volumes(rootfs, volumes, pod.first_user, seen.mounts));
     MK_TRY(check_mount_points(rootfs + "/rootfs", seen.mounts));
+    MK_TRY(fill_mounts(rootfs + "/rootfs", seen.mounts));
     MK_TRY(relabel(seen.mounts, labels.file));
     if (pod.first_user != 0) MK_TRY(map_mounts(rootfs, seen.mounts, pod.first_user));
     SpecInputs inputs(seen, pod);

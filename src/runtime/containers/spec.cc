@@ -314,6 +314,14 @@ Result<JsonObject> process_part(const SpecInputs& in) {
   if (!container.security.app_armor.empty()) out["apparmorProfile"] = container.security.app_armor;
   // A privileged container stays in the runtime's domain, as it does with containerd.
   if (!in.selinux.process.empty() && !container.security.privileged) out["selinuxLabel"] = in.selinux.process;
+  JsonArray limits;
+  for (auto [name, soft, hard] : container.rlimits) {
+    std::ranges::transform(name, name.begin(), ::toupper);
+    limits.push_back(JsonObject{{"type", "RLIMIT_" + name},
+                                {"soft", static_cast<std::uint64_t>(soft)},
+                                {"hard", static_cast<std::uint64_t>(hard)}});
+  }
+  if (!limits.empty()) out["rlimits"] = std::move(limits);
   int score = container.oom_score_adj;
   if (!in.host.may_raise_limits) score = std::max(score, in.host.oom_score_adj);
   out["oomScoreAdj"] = score;

@@ -86,6 +86,9 @@ Result<ContainerUser> resolve_user(const SecurityContext& security, std::string_
   out.groups.push_back(out.gid);  // a group the process could drop must not give it more by being dropped
   if (!security.only_these_groups) add_memberships(out.groups, name, group);
   for (const auto extra : security.supplemental_groups) out.groups.push_back(extra);
+  for (const std::string& each : security.supplemental_group_names) {
+    MK_ASSIGN(out.groups.emplace_back(), group_number(each, group));
+  }
   std::sort(out.groups.begin(), out.groups.end());
   out.groups.erase(std::unique(out.groups.begin(), out.groups.end()), out.groups.end());
   MK_TRY(check_id("user", out.uid));

@@ -187,6 +187,9 @@ Result<ImageConfig> parse_config(std::string_view json) {
   out.user = api::str(parsed, "config.user");
   out.stop_signal = api::str(parsed, "config.stopsignal");
   for (const auto& volume : api::object(parsed, "config.volumes")) out.volumes.emplace_back(volume.key());
+  const auto test = strings(api::list(parsed, "config.healthcheck.Test"));
+  if (test.size() > 1 && test[0] == "CMD") out.health_check.assign(test.begin() + 1, test.end());
+  if (test.size() > 1 && test[0] == "CMD-SHELL") out.health_check = {"/bin/sh", "-c", test[1]};
   return out;
 }
 

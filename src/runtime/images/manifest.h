@@ -35,7 +35,8 @@ struct ImageConfig {
   std::vector<std::string> diff_ids;  // lowest first
   std::vector<std::string> entrypoint, command, env;
   std::string working_dir, user, stop_signal;
-  std::vector<std::string> volumes;  // paths
+  std::vector<std::string> volumes;       // paths
+  std::vector<std::string> health_check;  // a command
 };
 
 inline constexpr int kIndexDepthMax = 8;  // of indexes within indexes

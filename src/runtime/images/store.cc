@@ -109,6 +109,11 @@ std::vector<std::string> LocalImages::volumes(const std::string& id) const {
   return config.ok() ? std::move(config->volumes) : std::vector<std::string>();
 }
 
+std::vector<std::string> LocalImages::health_check(const std::string& id) const {
+  auto config = parse_config(parts_->blobs.read(id).value_or(""));
+  return config.ok() ? std::move(config->health_check) : std::vector<std::string>();
+}
+
 Result<PackedFile> LocalImages::packed_manifest(const std::string& name, const std::string& version,
                                                 bool authorized) const {
   const bool by_digest = valid_digest(version);

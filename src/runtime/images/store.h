@@ -61,6 +61,7 @@ class LocalImages final : public ImageStore, public ImageLayers {
   std::optional<std::vector<std::string>> layer_folders(const std::string& id) const override;
   const std::string& layers_dir() const override { return parts_->layers.dir(); }
   std::vector<std::string> volumes(const std::string& id) const override;
+  std::vector<std::string> health_check(const std::string& id) const override;
 
  private:
   struct Pull {

@@ -36,6 +36,7 @@ DEBIAN = {
 }
 CONDA_FORGE = {
     "coredns": "coredns=1.8.4",
+    "docker-compose": "docker-compose=5.5.1",
     "helm": "kubernetes-helm=4.2.0",
     "kube-apiserver": "kubernetes-server=1.34.3",
     "kube-controller-manager": "kubernetes-server=1.34.3",

@@ -1,0 +1,47 @@
+#pragma once
+
+#include "mk/compose/cluster.h"
+#include "mk/rt/clock.h"
+
+// Docker and Podman on this machine, through their command lines.
+namespace mk::compose {
+
+struct EngineMount {
+  std::string volume;  // "" for a bind mount
+  std::string source, target;
+};
+
+struct EngineContainer {
+  std::string program, id, name;
+  std::string project, service;  // from Compose's labels
+  std::string image, image_id;
+  bool is_running = false;
+  bool returns_at_boot = false;  // even after it was stopped
+  rt::WallTime started = {};
+  std::vector<EngineMount> mounts = {};
+};
+
+struct Engines {
+  std::vector<std::string> programs;  // those that answer
+  std::string failure;                // why an installed Docker has not answered
+  std::vector<EngineContainer> containers;
+  Values volumes;  // their directories, by name
+};
+// This changes nothing.
+Result<Engines> survey_engines();
+
+// Stops the container, and keeps it from starting at the next boot.
+Result<void> retire(const EngineContainer& container);
+
+// The image is built only if `build` is preferred or no registry has the service's image. Returns the name
+// that the pod must have.
+Result<std::string> provide_image(const Access& access, const Engines& engines, const Project& project,
+                                  const Service& service, bool prefers_build);
+// Gives the node the image that the container has run, unless it has one of that name.
+Result<void> carry_over_image(const Access& access, const EngineContainer& container);
+
+// The process of a container outside mk that sees `source` at `target`; 0 if there is none, or none is
+// visible.
+int process_with_mount(const std::string& source, const std::string& target);
+
+}  // namespace mk::compose

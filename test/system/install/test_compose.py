@@ -1,0 +1,347 @@
+"""`mk compose` on a cluster, beside the real Compose."""
+
+import glob
+import json
+import os
+import pathlib
+import shutil
+import unittest
+
+from lab import fixture
+from lab.backups import BackupCase
+from lab.compose import APP, Engine, app_archive, write_project
+from lab.laptop import Laptop
+from lab.manual import shell
+from lab.wait import eventually
+
+FACTS = r"""
+    for each in "$@"; do echo "argument $each"; done
+    env | grep -vE '^(HOSTNAME|HOME|TERM|container|SHLVL|PWD)=' | sort
+    id; hostname; pwd; ulimit -n; grep -E '^(CapEff|NoNewPrivs|Seccomp):' /proc/self/status
+    stat -c '%n %a %u %F' /seeded /seeded/from-image /state/from-image /dev/sensor /scratch
+    cat /run/secrets/key /etc/app.conf /inline; head -c 3 /dev/sensor | od -c
+    df -k /dev/shm /scratch | awk '{print $2, $6}'
+    touch /new 2>&1; touch /etc/app.conf 2>&1; cat /proc/sys/net/core/somaxconn
+    awk '$2 == "printer" {print $1}' /etc/hosts; grep -c node.internal /etc/hosts
+    for name in back_end data.example Store hidden; do
+      echo "$name: $(timeout 2 wget -q -O - "http://$name:7777/name" 2> /dev/null)"
+    done
+"""
+SERVE = "mkdir /tmp/www; echo $$0 > /tmp/www/name; httpd -p 7777 -h /tmp/www; sleep 1; echo $$0 >> /out/order"
+COMPARED = {
+    ".env": "PASSWORD='p$(x) w'\nSIZE=2m\nKEY=of the environment\n",
+    "app.env": 'QUOTED="two\\nlines"\nOVERRIDDEN=file\nREFERS=${PASSWORD}!\n',
+    "app.conf": "setting = 1\n",
+    "facts": FACTS,
+    "compose.yaml": f"""
+        x-base: &base {{image: APP_IMAGE, restart: unless-stopped, volumes: [./out:/out], stop_grace_period: 1s}}
+        services:
+          back_end:
+            <<: *base
+            container_name: Store
+            command: [sh, -c, '{SERVE}; touch /tmp/healthy; exec serve', back_end]
+            networks: {{inner: {{aliases: [data.example]}}}}
+          hidden:
+            <<: *base
+            command: [sh, -c, '{SERVE}; echo "$$1" > /tmp/own; exec serve', hidden, '${{PASSWORD}}']
+            healthcheck: {{test: [CMD, grep, -qxF, '${{PASSWORD}}', /tmp/own], interval: 1s, retries: 30}}
+            depends_on: {{back_end: {{condition: service_healthy}}}}
+            networks: [other]
+            ports: ['127.0.0.1:7001:7777', '7002:7777/udp']
+          migrate:
+            <<: *base
+            restart: 'no'
+            command: sh -c 'sleep 1; echo migrate >> /out/order'
+            depends_on: {{hidden: {{condition: service_healthy}}}}
+            networks: [inner]
+          app:
+            <<: *base
+            entrypoint: [sh, -c, 'sh /facts "$$@" > /out/new; echo app >> /out/order; mv /out/new /out/facts; exec httpd -f -p 80 -h /out', sh]
+            command: --password "${{PASSWORD}}" '$$(HOME)' ''
+            depends_on: {{migrate: {{condition: service_completed_successfully}}}}
+            env_file: app.env
+            environment: {{OVERRIDDEN: own, NUMBER: 1.10, LITERAL: $$(NUMBER), SIZE: , ABSENT: }}
+            user: guestbook:root
+            group_add: [nogroup, '77']
+            hostname: my_app
+            working_dir: /tmp
+            read_only: true
+            cap_drop: [ALL]
+            security_opt: ['no-new-privileges:true']
+            ulimits: {{nofile: 777}}
+            sysctls: [net.core.somaxconn=555]
+            shm_size: ${{SIZE}}
+            tmpfs: ['/scratch:size=3m,mode=1750']
+            devices: [/dev/zero:/dev/sensor]
+            extra_hosts: ['printer:10.1.2.3', 'node.internal:host-gateway']
+            volumes: [./out:/out, ./facts:/facts:ro, ./app.conf:/etc/app.conf:ro, files:/seeded, ./app.conf:/inline:ro]
+            secrets: [key]
+            networks: [inner]
+            ports: ['7000:80']
+        volumes: {{files: }}
+        networks: {{inner: , other: }}
+        secrets: {{key: {{file: app.conf}}}}
+    """}
+
+
+class ComposeCase(BackupCase):
+    def project(self, cluster, files, name="shop"):
+        self.home = write_project(pathlib.Path(cluster.host.folder, name), files)
+        return self.home
+
+    def compose(self, cluster, words):
+        return shell(cluster, f"cd {self.home}; mk compose {words}").stdout
+
+    def refused(self, cluster, words):
+        return self.refusal(cluster, f"cd {self.home}; mk compose {words}")
+
+    def with_app(self, cluster):
+        shell(cluster, "mk images import " + app_archive(cluster.host.folder))
+        return cluster
+
+    def inside(self, cluster, service, script):
+        pod = eventually(lambda: self.pods(cluster)[service])
+        return cluster.exec("shop", pod, "sh", "-ec", script).stdout
+
+    def pods(self, cluster):
+        return {each["metadata"]["labels"]["compose.mk.io/service"]: each["metadata"]["name"] for each in cluster.pods("shop")
+                if "deletionTimestamp" not in each["metadata"]}
+
+    def edit(self, old, new, name="compose.yaml"):
+        text = (self.home / name).read_text()
+        self.assertIn(old, text)
+        (self.home / name).write_text(text.replace(old, new))
+
+    def laptop(self, cluster):
+        laptop = Laptop(fixture.lab)
+        self.addCleanup(laptop.host.end)
+        laptop.kubeconfig.parent.mkdir()
+        shutil.copy(cluster.kubeconfig, laptop.kubeconfig)
+        return laptop
+
+
+class BesideCompose(ComposeCase):
+    def observe(self, cluster, neighbour):
+        out = self.home / "out"
+        facts = eventually((out / "facts").read_text, 60)
+        answers = {}
+        for side, host, address in (("here", cluster.host, "127.0.0.1"), ("outside", neighbour, cluster.host.address)):
+            for port, path in ((7000, "order"), (7001, "name"), (7002, "name"), (7777, "name")):
+                answers[side, port] = host.run("curl", "-s", "-m", "1", f"http://{address}:{port}/{path}", check=False).stdout
+        for each in out.iterdir():
+            each.unlink()
+        return facts.splitlines(), answers
+
+    def test_a_project_sees_the_same_variables_files_names_ports_and_order(self):
+        cluster, neighbour = self.with_app(self.site(None)), fixture.lab.host("neighbour")
+        self.addCleanup(neighbour.end)
+        engine = Engine(cluster)
+        (self.project(cluster, COMPARED) / "out").mkdir()
+        (self.home / "out").chmod(0o777)
+        (self.home / "out/order").touch()
+        (self.home / "out/order").chmod(0o666)
+        engine.run(f"cd {self.home}; docker-compose up -d")
+        facts, answers = self.observe(cluster, neighbour)
+        self.assertEqual(answers["outside", 7000], "back_end\nhidden\nmigrate\napp\n")
+        self.assertLessEqual({"back_end: back_end", "hidden: ", "argument p$(x) w"}, set(facts))
+        engine.run(f"cd {self.home}; docker-compose down --volumes")
+        (self.home / "out/order").touch()
+        (self.home / "out/order").chmod(0o666)
+
+        self.assertIn(f"app answers at {cluster.host.address}:7000\n", self.compose(cluster, "up"))
+        own_facts, own_answers = self.observe(cluster, neighbour)
+        self.assertEqual(own_facts, facts)
+        self.assertEqual(own_answers, answers)
+        self.assertNotIn("p$(x)", shell(cluster, "kubectl -n shop get deployments,jobs,pods,events -o json").stdout)
+
+
+def postgres_project():
+    """The image has no PostgreSQL, so the project mounts the machine's."""
+    if not (found := glob.glob("/usr/lib/postgresql/*/bin")):
+        raise unittest.SkipTest("the test needs PostgreSQL: apt-get install postgresql")
+    libraries = "".join(f", /usr/{each}:/{each}:ro" for each in ("lib", "lib64") if os.path.exists("/usr/" + each))
+    return {".env": "DB_PASSWORD=tiger\n", "uploads/photo": "old\n", "site/page": """
+        #!/bin/sh
+        printf 'Content-Type: text/plain\\r\\n\\r\\n'
+        psql -h db -U guestbook -d postgres -Atc 'select text from rows order by 1'; cat /uploads/* /state/*
+        """, "compose.yaml": f"""
+        services:
+          db:
+            image: APP_IMAGE
+            user: '1000'
+            restart: unless-stopped
+            environment: {{PATH: '/bin:{found[0]}', PGDATA: /tmp/data, PGHOST: /tmp, PASSWORD: '${{DB_PASSWORD}}'}}
+            command: >-
+              sh -ec '[ -d $$PGDATA ] || {{ echo $$PASSWORD > /tmp/password; initdb --no-sync --pwfile /tmp/password;
+              echo "host all all all scram-sha-256" >> $$PGDATA/pg_hba.conf; }}; exec postgres -h "*" -k /tmp -F'
+            stop_signal: SIGINT
+            volumes: [database:/tmp, /usr:/usr:ro{libraries}]
+            healthcheck: {{test: pg_isready, interval: 1s, retries: 60}}
+          web:
+            image: APP_IMAGE
+            restart: unless-stopped
+            environment: {{PATH: '/bin:{found[0]}', PGPASSWORD: '${{DB_PASSWORD}}'}}
+            command: httpd -f -p 80 -h /www
+            stop_grace_period: 1s
+            volumes: [./uploads:/uploads, ./site:/www/cgi-bin:ro, /usr:/usr:ro{libraries}]
+            ports: ['8080:80']
+            depends_on: {{db: {{condition: service_healthy}}}}
+        volumes: {{database: }}
+        """}
+
+
+class Move(ComposeCase):
+    def page(self, cluster):
+        return cluster.host.run("curl", "-sf", "-m", "10", "http://127.0.0.1:8080/cgi-bin/page").stdout
+
+    def test_a_project_moves_with_its_data_and_is_restored_on_a_new_machine(self):
+        destination = self.directory()
+        cluster = self.site(destination)
+        engine = Engine(cluster)
+        (self.project(cluster, postgres_project()) / "site/page").chmod(0o755)
+        engine.run(f"""cd {self.home}; docker-compose up -d
+            docker-compose exec -T db psql -d postgres -c "create table rows as select 'first' as text"
+            docker-compose exec -T web sh -c 'echo anonymous > /state/written'""")
+        self.assertEqual(self.page(cluster), "first\nold\nstate\nanonymous\n")
+        self.assertIn("--take-over", self.refused(cluster, "up"))
+        self.assertEqual(self.page(cluster), "first\nold\nstate\nanonymous\n")
+
+        self.assertIn(f"copying the image {APP}", self.compose(cluster, "up --take-over"))
+        self.assertEqual(engine.run("docker ps -q").stdout, "")
+        self.assertEqual(self.page(cluster), "first\nold\nstate\nanonymous\n")
+        self.inside(cluster, "db", "psql -d postgres -c \"insert into rows values ('second')\"")
+        self.inside(cluster, "web", "echo new > /uploads/upload")
+        self.assertEqual((self.home / "uploads/upload").read_text(), "new\n")
+        self.assertLessEqual({"anonymous", "database", "dir-uploads", "dir-site"}, set(self.back_up(cluster)))
+        self.assertEqual([each["reason"] for each in cluster.doctor() if "shop" in each["about"]], [])
+
+        # Docker's volume is as it was, and mk does not choose between the two copies afterwards.
+        self.compose(cluster, "down")
+        engine.run(f"cd {self.home}; docker-compose up -d")
+        self.assertEqual(self.page(cluster), "first\nold\nnew\nstate\nanonymous\n")
+        self.assertIn("has run since the volume shop_database was copied", self.refused(cluster, "up --take-over"))
+
+        password = shell(cluster, "mk backup password").stdout
+        cluster.host.end()
+        shutil.rmtree(self.home)
+        new = self.machine({"backup-destination": destination, "backup-schedule-cron": ""})
+        pathlib.Path(new.host.folder, "password").write_text(password)
+        shell(new, "mk backup restore --site --backup-password-file password")
+        new.start()
+        eventually(lambda: self.page(new) == "first\nsecond\nold\nnew\nstate\nanonymous\n", 30, "the restored page")
+
+
+SIMPLE = {".env": "WORD=one\n", "settings/a.conf": "a\n", "compose.yaml": """
+    services:
+      prepare: {image: APP_IMAGE, command: "sh -c 'echo ran >> /data/runs'", volumes: [data:/data]}
+      db: {image: APP_IMAGE, restart: always, volumes: [data:/data], depends_on: {prepare: {condition: service_completed_successfully}}}
+      web: {image: APP_IMAGE, restart: always, environment: [WORD], volumes: [./settings:/etc/web:ro]}
+      debug: {image: APP_IMAGE, restart: always, profiles: [debug]}
+    volumes: {data: }
+    """}
+
+
+class Updates(ComposeCase):
+    def changed_by(self, cluster, words="up"):
+        before = self.pods(cluster)
+        self.compose(cluster, words)
+        after = self.pods(cluster)
+        return {name for name in before | after if before.get(name) != after.get(name)}
+
+    def test_only_what_has_changed_is_restarted_and_the_data_stays(self):
+        cluster = self.with_app(self.site(None))
+        self.project(cluster, SIMPLE)
+        self.assertEqual(self.changed_by(cluster, "up -d --profile debug"), {"prepare", "db", "web", "debug"})
+        self.inside(cluster, "web", "echo kept > /state/written")
+        self.assertEqual(self.changed_by(cluster), set())
+        self.edit("one", "two", ".env")
+        self.assertEqual(self.changed_by(cluster), {"web"})
+        self.edit("a", "b", "settings/a.conf")
+        self.assertEqual(self.changed_by(cluster), {"web"})
+        self.assertEqual(self.inside(cluster, "web", "echo $WORD; cat /etc/web/a.conf /state/written"), "two\nb\nkept\n")
+        self.edit("  db:", "  store:")
+        self.assertEqual(self.changed_by(cluster), {"prepare", "db", "store"})
+
+        self.compose(cluster, "down")
+        self.assertEqual(shell(cluster, "kubectl -n shop get deployments,jobs,services,secrets,networkpolicies -o name").stdout, "")
+        self.compose(cluster, "up")
+        self.assertEqual(self.inside(cluster, "store", "cat /data/runs"), "ran\n" * 3)
+
+    def test_a_mistake_is_named_and_leaves_the_project_running(self):
+        cluster = self.with_app(self.site(None))
+        original = (self.project(cluster, SIMPLE) / "compose.yaml").read_text()
+        self.compose(cluster, "up")
+        pods = self.pods(cluster)
+        shell(cluster, "kubectl -n shop create service clusterip mine --tcp 80")
+        for old, new, message in (
+                ("web: {image: " + APP, "web: {image: absent:1, pull_policy: never", "compose.yaml:4: the node cannot pull absent:1"),
+                ("environment: [WORD]", "mem_limit: 1m, mem_reservation: 2m", "compose.yaml:4: .*must be less than or equal"),
+                ("  web:", "  mine:", "has service/mine, which is not of the project"),
+                ("./settings:/etc/web:ro", "'${UNSET}/settings:/etc/web'", "the node has no /settings"),
+                ("volumes: {data: }", "volumes: {data: {external: true, name: other}}", "the external volume other does not exist")):
+            self.edit(old, new)
+            self.assertRegex(self.refused(cluster, "up"), message)
+            (self.home / "compose.yaml").write_text(original)
+        first = self.home
+        self.home = shutil.copytree(first, first.parent / "copy" / "shop")
+        self.assertIn(f"the claim dir-settings has {first}/settings", self.refused(cluster, "up"))
+        write_project(self.home, {"compose.yaml": "services: {other: {image: APP_IMAGE}}"})
+        self.assertIn("this would remove the service", self.refused(cluster, "up"))
+        self.assertIn("does not belong to the project", self.refused(cluster, "up -p kube-system"))
+        self.assertIn("has no project default", self.refused(cluster, "down -p default"))
+        self.assertEqual(self.pods(cluster), pods)
+        self.compose(cluster, "down")
+        self.assertEqual(shell(cluster, "kubectl -n shop get services -o name").stdout, "service/mine\n")
+
+    def test_a_service_that_cannot_start_stops_the_command_and_those_that_wait_for_it(self):
+        cluster = self.with_app(self.site(None))
+        self.project(cluster, SIMPLE)
+        self.edit("echo ran >> /data/runs", "exit 3")
+        self.assertRegex(self.refused(cluster, "up"), "(?s)prepare: has exited with the code 3.*not started or updated: db")
+        # A host port would hide the program that listens there.
+        write_project(self.home, {"compose.yaml": "services: {web: {image: APP_IMAGE, restart: always, ports: ['10250:80']}}"})
+        self.assertIn("the port 10250/tcp is in use by mk", self.refused(cluster, "up --timeout 3s"))
+
+
+class Elsewhere(ComposeCase):
+    def test_a_laptop_sends_configuration_and_refuses_data(self):
+        cluster = self.with_app(self.site(None))
+        laptop = self.laptop(cluster)
+        self.home = write_project(laptop.home / "shop", SIMPLE | {"photos/first": "x"})
+        self.edit("[./settings:/etc/web:ro]", "[./settings:/etc/web:ro, ./photos:/photos]")
+        self.assertIn("photos has files, and this machine is not the node", laptop.shell("cd shop; ! mk compose up").stderr)
+        shutil.rmtree(self.home / "photos")
+        laptop.shell("cd shop; mk compose up")
+        self.inside(cluster, "web", "echo taken > /photos/first")
+        self.edit("a", "b", "settings/a.conf")
+        laptop.shell("cd shop; mk compose up")
+        self.assertEqual(self.inside(cluster, "web", "cat /etc/web/a.conf /photos/first"), "b\ntaken\n")
+
+    def test_converted_manifests_wait_for_their_directory(self):
+        cluster = self.with_app(self.site(None))
+        self.project(cluster, SIMPLE)
+        self.compose(cluster, "convert --with-secrets | kubectl apply -f -")
+        eventually(lambda: "mk volume adopt shop/dir-settings" in shell(cluster, "kubectl -n shop get events").stdout)
+        shell(cluster, f"mk volume adopt shop/dir-settings {cluster.host.name} {self.home}/settings")
+        shell(cluster, "kubectl -n shop rollout status deployment web")
+        self.assertEqual(self.inside(cluster, "web", "echo $WORD; cat /etc/web/a.conf"), "one\na\n")
+
+    def test_a_tenant_neither_examines_a_node_nor_gains_by_the_annotation(self):
+        cluster = self.with_app(self.site(None))
+        answer = cluster.api.request("POST", "/mk/v1/backup/examine", {"node": cluster.host.name, "path": "/root"},
+                                     headers={"Impersonate-User": "tenant"})
+        self.assertEqual(answer.status, 403)
+        space = cluster.namespace()
+        memory = {"volumes": [{"name": "v", "emptyDir": {"medium": "Memory"}}]}
+        cases = {"device": {"devices": [{"path": "/seeded"}]}, "tmpfs": {"tmpfs": [{"path": "/seeded", "options": "dev"}]},
+                 "ulimit": {"ulimits": [{"name": "rtprio", "soft": 99, "hard": 99}]}, "filled": {"filled": ["/seeded"]},
+                 "user": {"user": "root"}}
+        for name, options in cases.items():
+            user = {} if name == "user" else {"runAsUser": 1000}
+            pod = fixture.pod(name, spec=memory, volumeMounts=[{"name": "v", "mountPath": "/seeded"}],
+                              securityContext={"runAsNonRoot": True} | user)
+            pod["metadata"]["annotations"] = {"mk.io/as-docker": json.dumps(options)}
+            cluster.api.create(f"/api/v1/namespaces/{space}/pods", pod)
+        for name in cases:
+            eventually(lambda name=name: cluster.pod(space, name)["status"]["containerStatuses"][0]["state"]["waiting"]["reason"]
+                       == "CreateContainerConfigError")
