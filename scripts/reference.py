@@ -21,6 +21,9 @@ PAGES = ROOT / "docs"
 # Each key has its place and its meaning.
 USER_KEYS = {
     "mk.io/adopted": ("HelmChart annotation", "k3s installed it, and [no Job runs](k3s.md#helmcharts) until it changes"),
+    "mk.io/aliases": ("Service annotation", "up to 32 further DNS names in its namespace, separated by commas"),
+    "mk.io/as-docker": ("pod annotation", "[settings of Docker](compose.md#the-annotation-mkioas-docker) that a pod cannot have"),
+    "mk.io/awaits-adoption": ("claim annotation", "a directory; the claim gets no volume until `mk volume adopt`"),
     "mk.io/backup": ("annotation of a claim, a PersistentVolume, a class, a workload or a namespace",
                      "`false` or `except PATH` [opts out](backup.md#which-places-are-saved) of backups, and `true` includes"),
     "mk.io/backup-node": ("PersistentVolume label", "the node that backs up this `local` or `hostPath` volume"),
@@ -41,6 +44,15 @@ USER_KEYS = {
                                  "loses pods"),
 }
 MANAGED_KEYS = {
+    "compose.mk.io/awaits-copy": ("claim annotation", "Docker's volume is not yet copied completely"),
+    "compose.mk.io/origin": ("workload annotation", "the machine and the directory of the last `mk compose up`"),
+    "compose.mk.io/project": ("label", "the Compose project"),
+    "compose.mk.io/revision": ("pod annotation", "a digest that changes when the service must restart"),
+    "compose.mk.io/service": ("label", "the Compose service"),
+    "compose.mk.io/source": ("claim annotation", "its Docker volume or its bind mount"),
+    "mk.io/create-directory": ("PersistentVolume annotation", "the node creates the directory before a pod needs it"),
+    "mk.io/image-healthcheck": ("command of a readiness probe", "the image's `HEALTHCHECK`"),
+    "mk.io/readiness-command": ("runtime annotation of a container", "the expanded command of its readiness probe"),
     "mk.io/acme": ("Secret label", "`certificate`: the gateway serves and renews this [certificate](gateway.md#lets-encrypt)"),
     "mk.io/acme-server": ("Secret annotation", "the ACME server that issued the certificate"),
     "mk.io/backup-record": ("ConfigMap label",

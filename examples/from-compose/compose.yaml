@@ -1,4 +1,4 @@
-# A weather station. docs/from-compose.md translates this file into the two files in manifests/.
+# A weather station, which docs/from-compose.md runs. To try it without a sensor, write /dev/null in place of /dev/ttyUSB0.
 services:
   db:
     image: redis:7.4

@@ -6,6 +6,7 @@
 #include <filesystem>
 
 #include "file/service.h"
+#include "mk/base/c_string.h"
 #include "mk/base/crc32c.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
@@ -58,7 +59,8 @@ Result<void> add_variables(const Sources& sources, const std::vector<std::string
 Result<void> add_dot_env(const Sources& sources, const std::string& directory, Setting& setting) {
   const std::string path = path_from(directory, ".env");
   std::error_code ignored;
-  if (!sources.env_files.empty() || !file_exists(path) || std::filesystem::is_directory(path, ignored))
+  if (!sources.env_files.empty() || !file_exists(path) ||
+      std::filesystem::is_directory(c_string(path), ignored))
     return ok();
   return add_variables(sources, {path}, setting);
 }

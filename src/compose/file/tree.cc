@@ -7,6 +7,7 @@
 
 #include "mk/api/places.h"
 #include "mk/api/yaml_tree.h"
+#include "mk/base/c_string.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
 
@@ -196,6 +197,7 @@ Result<void> TreeLoader::interpolate(Node& node) {
   if (node.kind != NodeKind::kScalar || node.merge == Node::Merge::kReset) return ok();
   auto expanded = interpolator_.expand(node.written, lookup_in(variables_));
   if (!expanded.ok()) return error_at(node, expanded.error().message());
+  if (has_nul(expanded->text)) return error_at(node, "the value has a NUL character");
   node.text = std::move(expanded->text);
   node.is_secret = expanded->has_value;
   node.has_unset = !expanded->unset.empty();

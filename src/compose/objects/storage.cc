@@ -6,6 +6,7 @@
 #include <filesystem>
 
 #include "file/tree.h"
+#include "mk/base/c_string.h"
 #include "mk/base/crc32c.h"
 #include "mk/base/files.h"
 #include "mk/base/real_path.h"
@@ -36,12 +37,13 @@ std::optional<LocalFiles> read_local_files(const std::string& root) {
     return true;
   };
   std::error_code failed;
-  if (!fs::is_directory(root, failed))
-    return add(root, fs::status(root, failed)) ? std::optional(out) : std::nullopt;
-  for (fs::recursive_directory_iterator each(root, failed), end; !failed && each != end;
+  if (!fs::is_directory(c_string(root), failed))
+    return add(root, fs::status(c_string(root), failed)) ? std::optional(out) : std::nullopt;
+  for (fs::recursive_directory_iterator each(c_string(root), failed), end; !failed && each != end;
        each.increment(failed)) {
     const fs::file_status status = each->symlink_status(failed);
-    if (++entries > kCopyFilesMax || (!fs::is_directory(status) && !add(each->path(), status)))
+    if (++entries > kCopyFilesMax ||
+        (status.type() != fs::file_type::directory && !add(each->path(), status)))
       return std::nullopt;
   }
   return failed ? std::nullopt : std::optional(out);
@@ -56,11 +58,11 @@ bool is_text_file(const LocalFiles& files) {
 // Git's placeholders are no data. A directory that this user cannot read may have some.
 bool has_local_data(const std::string& path) {
   std::error_code failed;
-  if (!fs::exists(path, failed)) return static_cast<bool>(failed);
+  if (!fs::exists(c_string(path), failed)) return static_cast<bool>(failed);
   const auto is_data = [](const fs::directory_entry& each) {
     return !each.path().filename().string().starts_with(".git");
   };
-  const fs::directory_iterator entries(path, failed);
+  const fs::directory_iterator entries(c_string(path), failed);
   return failed || std::any_of(fs::begin(entries), fs::end(entries), is_data);
 }
 
@@ -168,7 +170,7 @@ class StoragePlanner {
 
   static LocalFiles configuration_at(const Mount& mount) {
     std::error_code failed;
-    if (!mount.is_read_only && fs::is_directory(mount.source, failed)) return {};
+    if (!mount.is_read_only && fs::is_directory(c_string(mount.source), failed)) return {};
     LocalFiles files = read_local_files(mount.source).value_or(LocalFiles());
     return mount.is_read_only || is_text_file(files) ? files : LocalFiles();
   }
@@ -338,7 +340,8 @@ Site assumed_site(bool is_this_machine) {
   const auto examine = [is_this_machine](const std::string& path) -> Result<PathFacts> {
     if (!is_this_machine) return PathFacts{path, true, true, ""};
     std::error_code failed;
-    return PathFacts{real_path(path), fs::is_directory(path, failed), fs::exists(path, failed), ""};
+    return PathFacts{real_path(path), fs::is_directory(c_string(path), failed),
+                     fs::exists(c_string(path), failed), ""};
   };
   return {is_this_machine, {}, examine};
 }

@@ -127,7 +127,7 @@ class Files(unittest.TestCase):
 
     def compare(self, files):
         """Returns whether both programs have accepted the project."""
-        with tempfile.TemporaryDirectory(prefix="shop-") as directory:
+        with tempfile.TemporaryDirectory(prefix="a", suffix="-shop") as directory:
             expected = read_by_compose(write_project(pathlib.Path(directory), files))
             found = read_by_mk(directory, expected)
         if expected is None:

@@ -264,13 +264,8 @@ class GuideCase(unittest.TestCase):
 class FromCompose(GuideCase):
     def test_from_compose(self):
         """/dev/null stands for the sensor, and the image of the database has Debian's Redis."""
-        compose, database, web, device = page_blocks("from-compose.md", "yaml")
-        example = DOCS.parent / "examples" / "from-compose"
-        self.assertEqual(compose, (example / "compose.yaml").read_text().split("\n", 1)[1])
-        self.assertEqual([database, web], [(example / "manifests" / name).read_text() for name in ("db.yaml", "web.yaml")])
-        push, secret, apply, fetch, stop, start = page_blocks("from-compose.md")
+        _, start = page_blocks("from-compose.md")  # install/test_compose.py runs the move.
         cluster = self.server()
-        write_file(cluster, device.replace("/dev/ttyUSB0", "/dev/null"))
         cluster.start().wait_ready(cluster.host.name)
         layer = tools_layer()
         for name in ("redis-server", "redis-cli"):
@@ -278,13 +273,15 @@ class FromCompose(GuideCase):
         layer.directory("/data")
         import_busybox(cluster, Image("docker.io/library/redis:7.4", [layer], {"Env": ["PATH=/bin"], "WorkingDir": "/data"}))
         laptop = self.laptop(cluster)
-        self.assertIn("successfully rolled out", laptop.shell("cd examples/from-compose\n" + push + secret + apply).stdout)
+        start, fetch = in_laboratory(cluster, start).rsplit("\n", 2)[:2]
+        laptop.shell("cd examples/from-compose; sed -i s/ttyUSB0/null/ compose.yaml\n" + start)
         prints(cluster, fetch, "^Greenhouse\nno readings yet\n$")
+        shell(cluster, "kubectl -n from-compose exec deployment/web -- sh -ec 'test -c /dev/sensor; db LPUSH readings 21.5C'")
 
-        shell(cluster, "kubectl -n station exec deployment/web -- sh -ec 'test -c /dev/sensor; db LPUSH readings 21.5C'")
-        directory = pathlib.Path(laptop.shell(stop).stdout.splitlines()[-1])
-        self.assertTrue((directory / "appendonlydir").is_dir())
-        laptop.shell(start)
+        self.assertIn("web: unchanged", laptop.shell("cd examples/from-compose; mk compose up").stdout)
+        laptop.shell("cd examples/from-compose; sed -i 's/\"$TITLE/\"new $TITLE/' index.cgi; mk compose up")
+        prints(cluster, fetch, "^new Greenhouse\n21.5C\n$")
+        shell(cluster, "kubectl -n from-compose rollout undo deployment web")
         prints(cluster, fetch, "^Greenhouse\n21.5C\n$")
 
 
