@@ -37,7 +37,8 @@ packages_of() {
     test) echo "$(packages_of main-paths)" python3-kubernetes prometheus ansible chromium containernetworking-plugins etcd-server \
                nfs-common nfs-ganesha-vfs pebble etcd-client rpm podman skopeo passt openssh-server openssh-client postgresql \
                prometheus-alertmanager python3-aiosmtpd avahi-daemon libnss-mdns dnsmasq-base lego bind9 wget ufw \
-               golang-github-containernetworking-plugin-dnsname "$(unless_present containerd containerd)" "$(unless_present npm nodejs npm)" ;;
+               "$(unless_present dockerd docker.io)" "$(unless_present docker docker-cli)" \
+               "$(unless_present containerd containerd)" "$(unless_present npm nodejs npm)" ;;
     profile) echo wrk nginx-light ;;
     sanitizers) echo libclang-rt-19-dev llvm-19 ;;
     format) echo clang-format python3 python3-pyflakes ;;

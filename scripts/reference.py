@@ -44,7 +44,7 @@ USER_KEYS = {
                                  "loses pods"),
 }
 MANAGED_KEYS = {
-    "compose.mk.io/awaits-copy": ("claim annotation", "Docker's volume is not yet copied completely"),
+    "compose.mk.io/docker": ("claim annotation", "the state of Docker's data when it was copied or left behind"),
     "compose.mk.io/origin": ("workload annotation", "the machine and the directory of the last `mk compose up`"),
     "compose.mk.io/project": ("label", "the Compose project"),
     "compose.mk.io/revision": ("pod annotation", "a digest that changes when the service must restart"),
@@ -165,7 +165,7 @@ METRICS = {
     "mk_contained_faults_total": "[internal errors](findings.md#internal-errors) by `component`",
     "mk_gateway_request_duration_seconds": "duration of requests by `route`, at the [gateway's port](gateway.md#settings)",
     "mk_gateway_requests_total": "requests by `route` and `code`, at the same port",
-    "mk_problems": "[lasting problems](../../src/doctor/README.md#keys-flags-and-variables-and-their-limits) "
+    "mk_problems": "[lasting problems](findings.md) "
                    "of this process by `reason`",
     "mk_memory_limit_bytes": "the server's [memory limit](bounds.md#the-memory-limit)",
     "mk_memory_refused_requests_total": "requests rejected for lack of memory",
@@ -182,12 +182,12 @@ METRICS = {
     "mk_raft_peer_differs": "1 for each `server` that exited because its state diverged",
     "mk_raft_peer_lag_entries": "log entries that each `server` has not stored yet; only the leader reports it",
     "mk_raft_proposals_total": "log entries that this server proposed; one entry can hold many commits",
-    "mk_backup_failing": "1 if the last [backup](../../src/backup/README.md#jobs), its pruning or the last check has failed",
+    "mk_backup_failing": "1 if the last [backup](backup.md), its pruning or the last check has failed",
     "mk_backup_timestamp_seconds": "the time of the newest backup",
     "mk_backup_volume_consistent": "1 if the newest backup of a volume is of one instant",
     "mk_backup_volume_timestamp_seconds": "the time of the newest backup of a volume; 0 if it has none",
     "mk_raft_term": "the current Raft term",
-    "mk_snapshot_s3_failing": "1 while snapshots [do not reach the bucket](../../src/snapshots/README.md#uploads); "
+    "mk_snapshot_s3_failing": "1 while snapshots [do not reach the bucket](backup.md#snapshots-in-s3); "
                               "only with `--s3`",
     "mk_storage_fsync_total": "syncs of the datastore's files, by `class`",
     "mk_storage_written_bytes_total": "bytes that the datastore wrote to its log, state and snapshots, by `class`",

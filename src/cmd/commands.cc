@@ -59,7 +59,7 @@ const std::vector<Command> kCommands{
      {{"up [--take-over]", "applies the project with its data, waits for it, and prints its addresses"},
       {"convert [--with-secrets]", "prints the project's manifests, and needs no cluster"},
       {"down", "removes the project's services, and keeps their data"}},
-     {"file", "project-name", "env-file", "profiles", "node", "take-over", "start-empty", "build", "pull",
+     {"file", "project-name", "env-file", "profiles", "node", "take-over", "leave-behind", "build", "pull",
       "timeout", "with-secrets", "kubeconfig", "context", "data-dir", "config"}},
     {"images",
      "push images to the cluster, and manage the images of this node",

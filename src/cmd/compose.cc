@@ -45,7 +45,8 @@ struct ComposeFlags {
         .text("node", up.node, "node for a new project (default: this machine, or the only node)")
         .boolean("take-over", up.takes_over,
                  "stop the project's containers in Docker or Podman on this machine")
-        .boolean("start-empty", up.starts_empty, "do not copy Docker's volumes into new claims")
+        .values("leave-behind", up.left_behind,
+                "something of Docker's that the project does without, as a refusal has named it")
         .boolean("build", up.builds, "build the images of services that also name one in a registry")
         .text("pull", pull,
               "always: update the images from their registries; missing: pull only those that the node lacks")
@@ -99,11 +100,12 @@ Result<std::string> push_built_image(const KubeconfigChoice& kubeconfig, const s
   return version;
 }
 
-Result<std::string> pull_on_node(const KubeconfigChoice& kubeconfig, const std::string& node,
-                                 const compose::ImagePull& pull) {
+Result<compose::PulledImage> pull_on_node(const KubeconfigChoice& kubeconfig, const std::string& node,
+                                          const compose::ImagePull& pull) {
   MK_ASSIGN(const runtime::Reference reference, runtime::parse_reference(pull.image));
   MK_ASSIGN(const auto pushed, list_pushed_images(kubeconfig, 60));
-  if (auto version = runtime::resolve_pushed(pushed, reference)) return std::move(*version);
+  if (auto version = runtime::resolve_pushed(pushed, reference))
+    return compose::PulledImage{std::move(*version), ""};
   kubelet::PrefetchRequest request{pull.image, pull.policy, api::Value(pull.pod.index()).parse()};
   for (const api::Object& secret : pull.secrets)
     request.secrets.push_back(api::Value(secret.index()).parse());
@@ -115,7 +117,7 @@ Result<std::string> pull_on_node(const KubeconfigChoice& kubeconfig, const std::
     MK_ASSIGN(const api::Json text, ask_server(kubeconfig, question));
     MK_ASSIGN(auto answer, api::record::decode<kubelet::PrefetchAnswer>(text));
     if (!answer.error.empty()) return Error(Reason::kNotFound, std::move(answer.error));
-    if (answer.is_final) return std::move(answer.image_id);
+    if (answer.is_final) return compose::PulledImage{std::move(answer.image_id), std::move(answer.digest)};
   }
 }
 
@@ -146,10 +148,13 @@ Result<void> with_compose_access(const AdminFlags& flags,
       .run_job = std::bind_front(run_backup_job, kubeconfig),
       .push_image = std::bind_front(push_built_image, kubeconfig),
       .pull_image = std::bind_front(pull_on_node, kubeconfig),
-      .node_has_image =
+      .ids_of_image =
           [&](const std::string& name) {
             const auto store = open_store();
-            return store.ok() && (*store)->find(name).has_value();
+            const auto found = store.ok() ? (*store)->find(name) : std::nullopt;
+            std::vector<std::string> ids = found.value_or(runtime::ImageInfo()).digests;
+            if (found) ids.push_back(found->id);
+            return ids;
           },
       .import_image = [&](const std::string& archive, const std::string& name) -> Result<void> {
         MK_ASSIGN(const auto store, open_store());

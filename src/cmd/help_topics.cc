@@ -31,7 +31,7 @@ const std::vector<HelpTopic>& help_topics() {
       {"kubeconfig revoke", {"anna"}},
       {"compose up",
        {"--take-over", "-f compose.yaml -f production.yaml -p shop"},
-       "file project-name env-file profiles node take-over start-empty build pull timeout"},
+       "file project-name env-file profiles node take-over leave-behind build pull timeout"},
       {"compose convert", {""}, "file project-name env-file profiles with-secrets"},
       {"compose down", {"-p shop"}, "file project-name env-file"},
       {"images push", {"shop.tar --name shop:v2"}, "name quiet"},

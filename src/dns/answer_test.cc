@@ -241,3 +241,20 @@ TEST_CASE("the records of a slice and of an answer are bounded") {
   CHECK(answer.answers.size() == 4096);
   CHECK(answer.truncated);
 }
+
+TEST_CASE("an alias names its Service only in its namespace, and hides no other Service") {
+  Fixture dns;
+  const auto aliased = [&dns](const std::string& aliases) {
+    dns.service("{metadata: {namespace: default, name: store, annotations: {mk.io/aliases: '" + aliases +
+                "'}}, spec: {clusterIP: 10.43.0.9}}");
+  };
+  aliased("My_Db,data.example,web,bad name");
+  CHECK(dns.show("my_db.default.svc.cluster.local") == "NOERROR 10.43.0.9");
+  CHECK(dns.show("data.example.default.svc.cluster.local") == "NOERROR 10.43.0.9");
+  CHECK(dns.show("web.default.svc.cluster.local") == "NOERROR 10.43.0.7");
+  CHECK(dns.show("my_db.other.svc.cluster.local") == "NXDOMAIN soa");
+  aliased("data.example");
+  CHECK(dns.show("my_db.default.svc.cluster.local") == "NXDOMAIN soa");
+  dns.zone.erase_service({"default", "store"});
+  CHECK(dns.show("data.example.default.svc.cluster.local") == "NXDOMAIN soa");
+}

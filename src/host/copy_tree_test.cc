@@ -55,3 +55,40 @@ TEST_CASE("a copied tree keeps its types, owners, modes, times, attributes and l
   CHECK(std::filesystem::read_symlink(to + "/link") == "../outside");
   CHECK((::getxattr((to + "/same").c_str(), "user.note", nullptr, 0) == 1) == has_attribute);
 }
+
+TEST_CASE("only an empty directory is filled, and an interrupted filling is completed") {
+  const TempDir dir;
+  const std::string from = dir.path() + "/from", to = dir.path() + "/to";
+  REQUIRE(make_dirs(from, 0710).ok());
+  for (const char* name : {"/a", "/b"}) REQUIRE(write_file(from + name, "source").ok());
+  const auto left_behind =
+      GENERATE(as<std::vector<std::string>>(), std::vector<std::string>{},
+               std::vector<std::string>{".mk-filling/a"}, std::vector<std::string>{"a", ".mk-filled/b"});
+  REQUIRE(make_dirs(to).ok());
+  for (const std::string& name : left_behind) {
+    REQUIRE(make_dirs(std::filesystem::path(to + "/" + name).parent_path()).ok());
+    REQUIRE(write_file(to + "/" + name, name.starts_with(".mk-filling") ? "sou" : "source").ok());
+  }
+
+  REQUIRE(fill_if_empty(from, to).ok());
+  CHECK(names_in(to).size() == 2);
+  CHECK(read_file(to + "/a").value() + read_file(to + "/b").value() == "sourcesource");
+  CHECK(status_of(to).st_mode == status_of(from).st_mode);
+
+  REQUIRE(::unlink((to + "/a").c_str()) == 0);
+  REQUIRE(fill_if_empty(from, to).ok());
+  CHECK(names_in(to) == std::vector<std::string>{"b"});
+}
+
+TEST_CASE("filling follows no link that a pod has put into its volume") {
+  const TempDir dir;
+  const std::string from = dir.path() + "/from", to = dir.path() + "/to", outside = dir.path() + "/outside";
+  for (const std::string& each : {from, to, outside}) REQUIRE(make_dirs(each).ok());
+  REQUIRE(write_file(from + "/a", "source").ok());
+  REQUIRE(write_file(outside + "/private", "").ok());
+  const std::string name = GENERATE(".mk-filling", ".mk-filled");
+  REQUIRE(::symlink(outside.c_str(), (to + "/" + name).c_str()) == 0);
+
+  CHECK(fill_if_empty(from, to).ok() == (name == ".mk-filling"));
+  CHECK(names_in(outside) == std::vector<std::string>{"private"});
+}

@@ -15,6 +15,11 @@ struct ImagePull {
   std::vector<api::Object> secrets;  // with which it may be pulled
 };
 
+struct PulledImage {
+  std::string id;      // of its content
+  std::string digest;  // by which its registry serves it; "" for an image that was pushed or imported
+};
+
 // How the command reaches the cluster and its user.
 struct Access {
   rt::Loop& loop;
@@ -23,21 +28,21 @@ struct Access {
   std::function<Result<api::Json>(const std::string& verb, const api::JsonObject& request)> run_job;
   // Sends an image archive to the cluster under a name, and returns the name of that version.
   std::function<Result<std::string>(const std::string& archive, const std::string& name)> push_image;
-  // Has a node pull an image, unless the cluster has it. Returns an ID of its content.
-  std::function<Result<std::string>(const std::string& node, const ImagePull& pull)> pull_image;
+  // Has a node pull an image, unless the cluster has it.
+  std::function<Result<PulledImage>(const std::string& node, const ImagePull& pull)> pull_image;
   // These use the image store of this machine's node.
-  std::function<bool(const std::string& name)> node_has_image;
+  std::function<std::vector<std::string>(const std::string& name)> ids_of_image;  // its ID and its digests
   std::function<Result<void>(const std::string& archive, const std::string& name)> import_image;
   std::function<void(const std::string&line)> say, note;
 };
 
 struct UpOptions {
-  std::string node;           // for a new project; "": this machine, or the only node
-  std::string storage_path;   // in which this machine's node creates volumes
-  bool takes_over = false;    // The project's containers in Docker may be stopped.
-  bool starts_empty = false;  // New volumes do without the data of Docker's.
-  bool builds = false;        // An image is built even if a registry has it.
-  bool pulls = false;         // The node asks the registry also for an image that it has.
+  std::string node;                      // for a new project; "": this machine, or the only node
+  std::string storage_path;              // in which this machine's node creates volumes
+  bool takes_over = false;               // The project's containers in Docker may be stopped.
+  bool builds = false;                   // An image is built even if a registry has it.
+  bool pulls = false;                    // The node asks the registry also for an image that it has.
+  std::vector<std::string> left_behind;  // what Docker has, as the refusals name it
   std::chrono::seconds timeout = std::chrono::minutes(5);  // for each service, without the pull of its image
 };
 

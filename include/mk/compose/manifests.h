@@ -25,8 +25,7 @@ struct Claim {
   bool exists = false;
   bool is_external = false;      // It is a volume that the project must not create.
   bool lacks_directory = false;  // The directory must be created first.
-
-  bool is_volume() const { return !source.empty() && source.find_first_of("/.") != 0; }
+  std::string volume = {};       // the name of the Docker volume that it stands for
 };
 
 // What is known about the place where the project runs.

@@ -28,11 +28,13 @@ struct PrefetchAnswer {
   bool is_final = false;
   std::string error = {};
   std::string image_id = {};  // of the image that the node now has under that name
+  std::string digest = {};    // by which its registry serves it
 
   static void fields(auto&& field) {
     field("final", &PrefetchAnswer::is_final);
     field("error", &PrefetchAnswer::error);
     field("imageID", &PrefetchAnswer::image_id);
+    field("digest", &PrefetchAnswer::digest);
   }
 };
 

@@ -51,11 +51,12 @@ EngineContainer container_of(const std::string& program, const api::Json& json) 
                       replace_all(std::string(api::str(json, "Name")), "/", ""),
                       label("com.docker.compose.project"),
                       label("com.docker.compose.service"),
+                      label("com.docker.compose.project.working_dir"),
                       std::string(api::str(json, "Config.Image")),
                       std::string(api::str(json, "Image")),
                       api::flag(json, "State.Running") || api::flag(json, "State.Paused"),
                       api::str(json, "HostConfig.RestartPolicy.Name") == "always",
-                      rt::parse_time(api::str(json, "State.StartedAt")).value_or(rt::WallTime())};
+                      std::string(api::str(json, "State.StartedAt"))};
   // `docker compose run` leaves containers that are not the service's.
   if (label("com.docker.compose.oneoff") == "True") out.service.clear();
   for (const api::Json& mount : api::list(json, "Mounts")) {
@@ -74,15 +75,32 @@ Result<void> survey_engine(const std::string& program, Engines& out) {
   MK_ASSIGN(const auto volumes,
             inspect_all({program, "volume", "ls", "--quiet"}, {program, "volume", "inspect"}));
   out.programs.push_back(program);
+  Values bound;  // the directories that volumes bind
+  for (const api::Json& each : volumes) {
+    const std::string name(api::str(each, "Name"));
+    const bool is_plain = api::str(each, "Driver") == "local" && api::object(each, "Options").empty();
+    out.volumes[name] = {std::string(api::str(each, "Mountpoint")), is_plain};
+    if (api::str(each, "Options.o").find("bind") != std::string_view::npos)
+      bound[name] = api::str(each, "Options.device");
+  }
   for (const api::Json& each : containers) {
-    // The command `docker` may be Podman's.
     EngineContainer container = container_of(program, each);
+    for (EngineMount& mount : container.mounts)
+      if (bound.contains(mount.volume)) mount.source = bound[mount.volume];
+    // The command `docker` may be Podman's.
     if (std::ranges::count(out.containers, container.id, &EngineContainer::id) == 0)
       out.containers.push_back(std::move(container));
   }
-  for (const api::Json& each : volumes)
-    out.volumes.emplace(api::str(each, "Name"), api::str(each, "Mountpoint"));
   return ok();
+}
+
+// A machine may have only the client.
+bool may_have_docker_engine() {
+  if (std::getenv("DOCKER_HOST") != nullptr || file_exists("/var/run/docker.sock")) return true;
+  const std::string text = read_foreign_file("/etc/docker/daemon.json", kFileBytesMax).value_or("");
+  const api::Json settings = api::parse_json(text, {kEngineOutput, ""}).value_or(api::Json());
+  return file_exists(std::string(api::str(settings, "data-root", "/var/lib/docker"))) ||
+         file_exists("/var/snap/docker");
 }
 
 // The builder writes to the user's terminal.
@@ -129,9 +147,8 @@ Result<Engines> survey_engines() {
   for (const std::string program : {"docker", "podman"}) {
     if (rt::find_program(program).empty()) continue;
     const auto surveyed = survey_engine(program, out);
-    // Without its socket, Docker runs no containers.
-    if (!surveyed.ok() && (program == "podman" || file_exists("/var/run/docker.sock")))
-      out.failure = surveyed.error().message();
+    if (!surveyed.ok() && (program == "podman" || may_have_docker_engine()))
+      out.failures[program] = surveyed.error().message();
   }
   return out;
 }
@@ -156,7 +173,8 @@ Result<std::string> provide_image(const Access& access, const Engines& engines, 
   if (engines.programs.empty())
     return Error(Reason::kNotFound,
                  fmt::format("{}: `build` needs Docker or Podman on this machine{}{}", service.place,
-                             engines.failure.empty() ? "" : "; ", engines.failure));
+                             engines.failures.empty() ? "" : "; ",
+                             engines.failures.empty() ? "" : engines.failures.begin()->second));
   const std::string& program = engines.programs.front();
   if (may_pull && ask_engine({program, "pull", "--quiet", service.image}, std::chrono::hours(2)).ok())
     return service.image;
@@ -170,7 +188,6 @@ Result<std::string> provide_image(const Access& access, const Engines& engines, 
 }
 
 Result<void> carry_over_image(const Access& access, const EngineContainer& container) {
-  if (container.image.find('@') != std::string::npos || access.node_has_image(container.image)) return ok();
   access.say(
       fmt::format("{}: copying the image {} from {}", container.service, container.image, container.program));
   return with_archive(container.program, container.image_id, [&](const std::string& archive) {

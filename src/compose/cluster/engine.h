@@ -1,7 +1,6 @@
 #pragma once
 
 #include "mk/compose/cluster.h"
-#include "mk/rt/clock.h"
 
 // Docker and Podman on this machine, through their command lines.
 namespace mk::compose {
@@ -13,19 +12,24 @@ struct EngineMount {
 
 struct EngineContainer {
   std::string program, id, name;
-  std::string project, service;  // from Compose's labels
+  std::string project, service, directory;  // from Compose's labels
   std::string image, image_id;
   bool is_running = false;
   bool returns_at_boot = false;  // even after it was stopped
-  rt::WallTime started = {};
+  std::string started = {};
   std::vector<EngineMount> mounts = {};
+};
+
+struct EngineVolume {
+  std::string directory;
+  bool is_plain = false;  // Its files are in the directory also while no container runs.
 };
 
 struct Engines {
   std::vector<std::string> programs;  // those that answer
-  std::string failure;                // why an installed Docker has not answered
+  Values failures;                    // of those that do not, and may have containers
   std::vector<EngineContainer> containers;
-  Values volumes;  // their directories, by name
+  std::map<std::string, EngineVolume> volumes;  // by name
 };
 // This changes nothing.
 Result<Engines> survey_engines();
@@ -37,7 +41,7 @@ Result<void> retire(const EngineContainer& container);
 // that the pod must have.
 Result<std::string> provide_image(const Access& access, const Engines& engines, const Project& project,
                                   const Service& service, bool prefers_build);
-// Gives the node the image that the container has run, unless it has one of that name.
+// Gives the node the image that the container has run.
 Result<void> carry_over_image(const Access& access, const EngineContainer& container);
 
 // The process of a container outside mk that sees `source` at `target`; 0 if there is none, or none is

@@ -11,6 +11,7 @@
 #include "mk/api/volume_matching.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/volumes/placement.h"
 
 namespace mk::compose {
 namespace {
@@ -55,9 +56,16 @@ Result<api::Object> choose_node(const Space& space, const std::string& name) {
       fmt::format("the cluster has {} nodes, and a project runs on one; name it with --node", nodes.size()));
 }
 
-// A claim whose adoption or copy was interrupted counts as new.
+constexpr std::string_view kDockerRecords = "compose.mk.io/docker";
+
+std::vector<DockerRecord> docker_records_of(const api::Object& claim) {
+  return api::record::parse<std::vector<DockerRecord>>(claim.annotation(kDockerRecords), charged_data())
+      .value_or({});
+}
+
+// A claim whose adoption was interrupted counts as new.
 bool has_arrived(const api::Object& claim, const api::Object& volume) {
-  if (claim.find_annotation(kAwaitsCopy) || claim.find_annotation(api::places::kAwaitsAdoption)) return false;
+  if (claim.find_annotation(api::places::kAwaitsAdoption)) return false;
   return volume || corev1::PersistentVolumeClaim(claim).spec().volume_name().empty() ||
          !claim.annotation(api::volume::kBindCompleted).empty();
 }
@@ -67,6 +75,15 @@ bool has_arrived(const api::Object& claim, const api::Object& volume) {
 Result<api::Object> volume_of(const Space& space, const api::Object& claim) {
   const std::string_view name = corev1::PersistentVolumeClaim(claim).spec().volume_name();
   return name.empty() ? api::Object() : space.find(api::volume::kVolumes, name);
+}
+
+Result<void> write_docker_record(const Space& space, const std::string& claim, const DockerRecord& record) {
+  MK_ASSIGN(const api::Object object, space.find(api::volume::kClaims, claim));
+  if (!object) return Error(Reason::kConflict, fmt::format("the claim {} was deleted meanwhile", claim));
+  std::vector<DockerRecord> all = docker_records_of(object);
+  std::erase_if(all, [&record](const DockerRecord& each) { return each.path == record.path; });
+  all.push_back(record);
+  return space.annotate(object, kDockerRecords, api::to_json(api::record::encode(all)));
 }
 
 Result<Home> find_home(const Space& space, const std::string& wanted_node) {
@@ -84,6 +101,11 @@ Result<Home> find_home(const Space& space, const std::string& wanted_node) {
         volume ? api::volume::data_node(volume) : claim.annotation(api::volume::kSelectedNode);
     if (!its_node.empty() && (node.empty() || claim.name() == kAnonymousClaim)) node = its_node;
     if (!has_arrived(claim, volume)) continue;
+    const bool has_lost_data =
+        volume && volume.annotation(api::volume::kLocalPathData) == api::volume::kDataMissing;
+    out.volumes[std::string(claim.name())] = {static_cast<bool>(volume), has_lost_data,
+                                              volume ? volumes::directory_of(volume) : "",
+                                              docker_records_of(claim)};
     const bool is_adopted = volume && api::places::is_adopted(volume);
     out.site.claims.push_back({std::string(claim.name()), std::string(claim.annotation(kSourceAnnotation)),
                                std::string(is_adopted ? volume.annotation(api::places::kAdopted) : ""), "",

@@ -85,10 +85,13 @@ bool has_condition(const api::Object& job, std::string_view type) {
 
 }  // namespace
 
+corev1::PodTemplateSpec pod_of_workload(const api::Object& workload) {
+  return is_job(workload) ? api::batchv1::Job(workload).spec().template_()
+                          : api::appsv1::Deployment(workload).spec().template_();
+}
+
 std::string_view revision_of(const api::Object& workload) {
-  const auto pod = is_job(workload) ? api::batchv1::Job(workload).spec().template_()
-                                    : api::appsv1::Deployment(workload).spec().template_();
-  return pod.metadata().annotations()[kRevisionAnnotation];
+  return pod_of_workload(workload).metadata().annotations()[kRevisionAnnotation];
 }
 
 bool ServiceProgress::meets(Dependency::Condition condition) const {

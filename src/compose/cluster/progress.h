@@ -7,6 +7,7 @@ namespace mk::compose {
 
 // Annotation of a pod. It differs between two runs of `up` exactly if the service must be restarted.
 inline constexpr std::string_view kRevisionAnnotation = "compose.mk.io/revision";
+api::corev1::PodTemplateSpec pod_of_workload(const api::Object& workload);
 std::string_view revision_of(const api::Object& workload);
 
 struct ServiceProgress {

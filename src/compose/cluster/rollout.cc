@@ -103,7 +103,7 @@ class Rollout {
     // The pods of a Job cannot be changed.
     if (is_job && step.before && must_run_again(step))
       MK_TRY(in_.space.remove({std::exchange(step.before, {})}));
-    MK_ASSIGN(step.stored, in_.space.apply(step.workload, Space::Effect::kStored));
+    MK_ASSIGN(step.stored, in_.space.put_workload(step.workload, Space::Effect::kStored));
     step.counted_from = step.changed = Steady::now();
     in_.space.access.say(fmt::format("{}: {}", step.service->name,
                                      !step.is_changed() ? "unchanged"

@@ -6,6 +6,7 @@
 #include <thread>
 
 #include "mk/api/any_object.h"
+#include "mk/api/editors/appsv1.h"
 #include "mk/api/pods.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/strings.h"
@@ -91,11 +92,26 @@ Result<api::Object> Space::create(const api::Object& object, Effect effect) cons
                                                   write_options(effect)));
 }
 
-Result<void> Space::annotate(const api::Object& object, std::string_view key,
-                             std::optional<std::string_view> value) const {
+Result<api::Object> Space::put_workload(const api::Object& workload, Effect effect) const {
+  MK_ASSIGN(const api::Object present, find(resource_of(workload), workload.name()));
+  if (!present) return create(workload, effect);
+  if (workload.kind() == "Job") return present;
+  const api::appsv1::Deployment before(present), wanted(workload);
+  api::Draft<api::appsv1::Deployment> draft(before);
+  draft.metadata().resource_version().erase();
+  draft.metadata().annotations()[kOriginAnnotation].set(workload.annotation(kOriginAnnotation));
+  draft.spec().set(wanted.spec());
+  // The owner's annotations stay, such as the hooks of backups and the time of `kubectl rollout restart`.
+  for (const auto& [key, value] : before.spec().template_().metadata().annotations())
+    if (!wanted.spec().template_().metadata().annotations().contains(key))
+      draft.spec().template_().metadata().annotations()[key].set(value);
+  return finish_call(access,
+                     access.client.update(resource_of(workload), draft.finish(), "", write_options(effect)));
+}
+
+Result<void> Space::annotate(const api::Object& object, std::string_view key, std::string_view value) const {
   api::Draft<api::AnyObject> change;
-  const auto annotation = change.metadata().annotations()[key];
-  value ? annotation.set(*value) : annotation.set_null();
+  change.metadata().annotations()[key].set(value);
   change.metadata().uid().set(object.uid());
   MK_TRY(finish_call(access,
                      access.client.patch(resource_of(object), object.key(), "", client::PatchType::kMerge,
@@ -126,6 +142,7 @@ Result<void> Space::remove(const std::vector<api::Object>& objects) const {
     if (!is_workload(each)) continue;
     MK_TRY(remove_one(each));
     stopped.emplace(each.name());
+    access.say(fmt::format("removing {}", title_of(each)));
   }
   for (Pause pause; !stopped.empty(); pause()) {
     MK_ASSIGN(const auto pods, list(api::resources::kPods, std::string(kServiceLabel)));
@@ -170,8 +187,6 @@ Result<void> take_down(const Access& access, const std::string& project) {
   MK_ASSIGN(std::vector<api::Object> objects, space.service_objects());
   std::erase_if(objects, [&space](const api::Object& each) { return !space.is_ours(each); });
   MK_TRY(space.remove(objects));
-  for (const api::Object& each : objects)
-    if (is_workload(each)) access.say(fmt::format("{}: removed", each.name()));
   access.say(fmt::format("The data stays in the claims of the namespace {}.", space.name));
   return ok();
 }

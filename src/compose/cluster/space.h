@@ -25,9 +25,10 @@ class Space {
   // Creates the object, or replaces the fields that an earlier run has set.
   Result<api::Object> apply(const api::Object& object, Effect effect) const;
   Result<api::Object> create(const api::Object& object, Effect effect) const;
-  // Removes the annotation if it has no value.
-  Result<void> annotate(const api::Object& object, std::string_view key,
-                        std::optional<std::string_view> value) const;
+  // Creates a workload, or replaces the spec of a Deployment. A Job that exists stays as it is. Server-side
+  // apply cannot do this, because it refuses a container's port that is published twice.
+  Result<api::Object> put_workload(const api::Object& workload, Effect effect) const;
+  Result<void> annotate(const api::Object& object, std::string_view key, std::string_view value) const;
 
   bool is_ours(const api::Object& object) const { return object.label(kProjectLabel) == label_; }
   // The objects of those kinds that services have, whoever has created them. The workloads come first.

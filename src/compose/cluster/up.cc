@@ -4,9 +4,11 @@
 #include <algorithm>
 
 #include "cluster/arrival.h"
+#include "cluster/progress.h"
 #include "cluster/rollout.h"
 #include "mk/api/any_object.h"
 #include "mk/api/editors/corev1.h"
+#include "mk/api/volume_matching.h"
 #include "mk/base/real_path.h"
 #include "mk/base/strings.h"
 
@@ -69,20 +71,47 @@ Result<std::vector<api::Object>> find_leftovers(const Space& space, const Projec
   return out;
 }
 
-// The server checks all objects before the first one changes. A Job is replaced, so it is checked as a new
-// one.
+// A claim that `up` has not created may be another application's. The owner gives one to the project by
+// adopting a directory with it, or by calling the volume external.
+Result<void> check_claims(const Space& space, const std::vector<Claim>& claims) {
+  for (const Claim& claim : claims) {
+    MK_ASSIGN(const api::Object found, space.find(api::volume::kClaims, claim.name));
+    if (!found || space.is_ours(found)) continue;
+    MK_ASSIGN(const auto strangers, space.list(api::resources::kPods, fmt::format("!{}", kServiceLabel)));
+    const auto mounts_it = [&claim](const api::Object& pod) {
+      return std::ranges::any_of(api::corev1::Pod(pod).spec().volumes(), [&claim](auto each) {
+        return each.persistent_volume_claim().claim_name() == claim.name;
+      });
+    };
+    const bool is_given = claim.is_external || (claim.exists && !claim.directory.empty());
+    if (!is_given || std::ranges::any_of(strangers, mounts_it))
+      return Error(
+          Reason::kConflict,
+          fmt::format(
+              "the claim {}/{} is not of the project; choose another name with -p. To use it, stop its other "
+              "pods, and mark the volume as `external`",
+              space.name, claim.name));
+  }
+  return ok();
+}
+
+// A Job is deleted before it changes, so it is checked as a new one.
+Result<api::Object> dry_run(const Space& space, const api::Object& object) {
+  if (!is_workload(object)) return space.apply(object, Space::Effect::kDryRun);
+  if (object.kind() != "Job") return space.put_workload(object, Space::Effect::kDryRun);
+  const auto renamed = [](auto& draft) {
+    draft.metadata().name().erase();
+    draft.metadata().generate_name().set("check-");
+  };
+  return space.create(api::edited(api::AnyObject(object), renamed), Space::Effect::kDryRun);
+}
+
+// The server checks all objects before the first one changes.
 Result<void> validate(const Space& space, const Manifests& manifests) {
   for (const Unit& unit : manifests.units)
-    for (const api::Object& each : objects_of(unit)) {
-      const auto renamed = [](auto& draft) {
-        draft.metadata().name().erase();
-        draft.metadata().generate_name().set("check-");
-      };
-      auto checked = each.kind() == "Job"
-                         ? space.create(api::edited(api::AnyObject(each), renamed), Space::Effect::kDryRun)
-                         : space.apply(each, Space::Effect::kDryRun);
-      if (!checked.ok()) return std::move(checked).error().wrap(unit.service->place);
-    }
+    for (const api::Object& each : objects_of(unit))
+      if (auto checked = dry_run(space, each); !checked.ok())
+        return std::move(checked).error().wrap(unit.service->place);
   return ok();
 }
 
@@ -103,9 +132,19 @@ Result<void> build_images(const Access& access, const Engines& engines, const Up
   return ok();
 }
 
-// Returns the IDs of the images by the names of their services.
-Result<Values> pull_images(const Space& space, const Project& project, const api::Object& node,
-                           const UpOptions& options) {
+// A tag may move, so a service keeps the digest that it has until an update is asked for.
+std::string image_in_force(const Service& service, const std::vector<api::Object>& present) {
+  for (const api::Object& each : present) {
+    if (!is_workload(each) || each.name() != object_name(service.name)) continue;
+    const std::string_view image = pod_of_workload(each).spec().containers().front().image();
+    if (image.starts_with(service.image + "@")) return std::string(image);
+  }
+  return service.image;
+}
+
+// Adds the digests to the project's images, and returns their IDs by the names of the services.
+Result<Values> pull_images(const Space& space, Project& project, const std::vector<api::Object>& present,
+                           const api::Object& node, const UpOptions& options) {
   MK_ASSIGN(const api::Object account, space.find(api::resources::kServiceAccounts, "default"));
   api::Draft<api::corev1::Pod> pod;
   pod.metadata().ns().set(space.name);
@@ -114,19 +153,27 @@ Result<Values> pull_images(const Space& space, const Project& project, const api
     MK_ASSIGN(const api::Object secret, space.find(api::resources::kSecrets, reference.name()));
     if (secret) pull.secrets.push_back(secret);
   }
-  Values out, by_image;
-  for (const Service& service : project.services) {
-    pull.image = service.image;
+  Values out;
+  std::map<std::string, PulledImage> known;
+  for (Service& service : project.services) {
+    out[service.name] = "";
+    if (service.replicas == 0) continue;
     pull.policy = options.pulls && service.pull_policy != "Never" ? "Always" : service.pull_policy;
-    if (!by_image.contains(pull.image) && service.replicas > 0) {
-      auto id = space.access.pull_image(std::string(node.name()), pull);
-      if (!id.ok())
-        return Error(id.error().reason(), fmt::format("{}: the node cannot pull {}: {}\n`docker save IMAGE | "
-                                                      "mk images push -` sends an image of this machine.",
-                                                      service.place, pull.image, id.error().message()));
-      by_image[pull.image] = std::move(*id);
+    pull.image = pull.policy == "Always" ? service.image : image_in_force(service, present);
+    const std::string key = pull.policy + " " + pull.image;
+    if (!known.contains(key)) {
+      auto pulled = space.access.pull_image(std::string(node.name()), pull);
+      if (!pulled.ok())
+        return Error(pulled.error().reason(),
+                     fmt::format("{}: the node cannot pull {}: {}\n`docker save IMAGE | mk images push -` "
+                                 "sends an image of this machine.",
+                                 service.place, pull.image, pulled.error().message()));
+      known[key] = std::move(*pulled);
     }
-    out[service.name] = service.replicas > 0 ? by_image[pull.image] : "";
+    const auto& [id, digest] = known[key];
+    out[service.name] = id;
+    service.image =
+        digest.empty() || pull.image.find('@') != std::string::npos ? pull.image : pull.image + "@" + digest;
   }
   return out;
 }
@@ -165,24 +212,31 @@ Result<void> bring_up(const Access& access, Project project, const UpOptions& op
   MK_ASSIGN(const auto leftovers, find_leftovers(space, project, manifests, present));
   MK_ASSIGN(const Engines engines, survey_engines());
   const std::vector<Claim> claims = manifests.claims;
-  const ArrivalInputs inputs{space, project, home, engines, options, claims};
-  MK_ASSIGN(const Arrival arrival, plan_arrival(inputs));
+  MK_TRY(check_claims(space, claims));
+  const bool is_running = std::ranges::any_of(
+      present, [&space](const api::Object& each) { return is_workload(each) && space.is_ours(each); });
+  const TakeoverInputs inputs{space, project, home, engines, options, claims, is_running};
+  MK_ASSIGN(const Takeover takeover, plan_takeover(inputs));
   MK_TRY(space.apply(manifests.space, Space::Effect::kStored));
   MK_TRY(validate(space, manifests));
 
   // The images come first, so that a failure leaves the old containers running.
   MK_TRY(build_images(access, engines, options, project));
-  for (const EngineContainer* container : arrival.models) MK_TRY(carry_over_image(access, *container));
-  MK_ASSIGN(Values image_ids, pull_images(space, project, home.node, options));
+  for (const EngineContainer* container : takeover.models) MK_TRY(carry_over_image(access, *container));
+  MK_ASSIGN(Values image_ids, pull_images(space, project, present, home.node, options));
   MK_ASSIGN(manifests, make_manifests(project, home.site));
 
-  MK_TRY(arrive(inputs, arrival));
+  Result<void> done = arrive(inputs, takeover);
   // A service that was renamed must end before its successor starts on the same volume.
-  MK_TRY(space.remove(leftovers));
-  for (const api::Object& each : leftovers)
-    if (is_workload(each)) access.say(fmt::format("{}: removed", each.name()));
-  MK_TRY(roll_out({space, project, present, std::move(image_ids), origin_of(project), options.timeout},
-                  manifests));
+  if (done.ok()) done = space.remove(leftovers);
+  if (done.ok())
+    done = roll_out({space, project, present, std::move(image_ids), origin_of(project), options.timeout},
+                    manifests);
+  if (!done.ok() && !takeover.retired.empty())
+    return Error(done.error().reason(), done.error().message() +
+                                            "\nDocker's containers are stopped. To go back, run `mk compose "
+                                            "down` and `docker compose start`.");
+  MK_TRY(done);
   access.say(
       fmt::format("The project runs in the namespace {}, on the node {}.", space.name, home.node.name()));
   say_addresses(access, project, home.node);

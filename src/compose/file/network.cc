@@ -110,6 +110,8 @@ bool read_network_definition(Reader& read, const Node& entry) {
   if (const std::string& driver = read.text(network["driver"]); !driver.empty() && driver != "bridge")
     read.refuse(network,
                 "mk has only the driver bridge; for an address on the LAN, use `network_mode: host`");
+  if (const Node& ipv4 = network["enable_ipv4"]; !read.flag(ipv4, true))
+    read.refuse(ipv4, "pods have the address families of the cluster; remove `enable_ipv4`");
   read.text(network["name"]);
   read.pass_over(network, {"ipam", "enable_ipv6"}, "pods have the addresses of the cluster");
   read.pass_over(network, {"attachable", "labels"});

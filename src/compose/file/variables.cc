@@ -239,6 +239,14 @@ Result<CommandWords> split_command(std::string_view command) {
   for (std::size_t i = 0; i < command.size(); ++i) {
     const char letter = command[i];
     const auto is_bare = [&](std::string_view letters) { return quote == 0 && letters.find(letter) != kEnd; };
+    // Compose keeps "$(NAME)" as it is.
+    const bool opens_reference = is_bare("(") && is_in_word && out.words.back().ends_with('$');
+    const std::size_t end = opens_reference ? command.find_first_of("()`'\"\\", i + 1) : kEnd;
+    if (end != kEnd && command[end] == ')') {
+      out.words.back() += command.substr(i, end + 1 - i);
+      i = end;
+      continue;
+    }
     if (is_bare("()`"))
       return bad_text("the command has parentheses or backticks outside quotes; write it as a list");
     if (is_bare(";&|<>")) {

@@ -9,6 +9,7 @@
 #include "mk/api/gateway_service.h"
 #include "mk/base/ip.h"
 #include "mk/base/strings.h"
+#include "mk/base/utf8.h"
 #include "mk/volumes/local_path.h"
 #include "objects/workload.h"
 
@@ -92,6 +93,17 @@ api::Object policy_of(const Project& project, const Service& service) {
   return out.finish();
 }
 
+// Text stays readable, and may have the variables of a site.
+api::Object with_plain_values(const api::Object& secret) {
+  api::Draft<corev1::Secret> out(secret);
+  out.data().erase();
+  for (const auto& [key, encoded] : corev1::Secret(secret).data()) {
+    const std::string value = base64_decode(encoded).value_or("");
+    is_valid_utf8(value) ? out.string_data()[key].set(value) : out.data()[key].set(encoded);
+  }
+  return out.finish();
+}
+
 void append_document(const api::Object& object, std::string& out) {
   out += "---\n" + api::to_yaml(api::Value(object.index()).parse());
 }
@@ -149,7 +161,7 @@ std::string to_text(const Project& project, const Manifests& manifests, SecretVa
     for (const api::Object& each : unit.network) append_document(each, out);
     for (const api::Object& each : unit.secrets) {
       if (secrets == SecretValues::kPrinted)
-        append_document(each, out);
+        append_document(with_plain_values(each), out);
       else
         out += fmt::format("# The Secret {} is left out; --with-secrets prints it.\n", each.name());
     }

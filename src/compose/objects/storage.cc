@@ -121,7 +121,7 @@ class StoragePlanner {
 
   std::string path_of(const Claim& claim) const {
     if (claim.source.empty()) return claim.directory;
-    return claim.is_volume() ? "" : path_from(project_.directory, claim.source);
+    return claim.source.find_first_of("/.") != 0 ? "" : path_from(project_.directory, claim.source);
   }
 
   // A claim without a source was created by the owner, and stands for whatever has its name.
@@ -147,6 +147,7 @@ class StoragePlanner {
     const std::string prefix = project_.name + "_";
     Claim& claim = claim_for(mount, mount.source,
                              mount.source.substr(mount.source.starts_with(prefix) ? prefix.size() : 0));
+    claim.volume = mount.source;
     claim.is_external = mount.is_external;
     claim.place = mount.place;
     out_.backings[&mount] = {Backing::Kind::kClaim, use(claim).name, mount.sub_path};

@@ -3,6 +3,7 @@
 #include "mk/api/record.h"
 #include "mk/pki/certificate.h"
 #include "mk/rt/contain.h"
+#include "mk/runtime/reference.h"
 #include "pods/image_puller.h"
 
 namespace mk::kubelet {
@@ -33,8 +34,11 @@ rt::Task<Result<void>> Prefetcher::pull(PrefetchRequest request) {
 rt::Task<> Prefetcher::pull_into(PrefetchRequest request, std::shared_ptr<PrefetchAnswer> answer) {
   const std::string image = request.image;
   const auto pulled = co_await rt::contain("kubelet", "prefetch of " + image, pull(std::move(request)));
-  *answer = {true, pulled.ok() ? "" : pulled.error().message(),
-             context_.runtime.images->find(image).value_or(ImageInfo()).id};
+  const ImageInfo stored = context_.runtime.images->find(image).value_or(ImageInfo());
+  *answer = {true, pulled.ok() ? "" : pulled.error().message(), stored.id};
+  const std::string repository = parse_reference(image).value_or({}).name() + "@";
+  for (const std::string& each : stored.digests)
+    if (!stored.pinned && each.starts_with(repository)) answer->digest = each.substr(repository.size());
   pull_ended_.notify_all();
 }
 

@@ -10,6 +10,8 @@ import unittest
 import urllib.parse
 from typing import Any
 
+import yaml
+
 from lab import fixture
 from lab.alerts import Inbox, self_signed
 from lab.cluster import Cluster
@@ -69,7 +71,7 @@ class SourceCase(unittest.TestCase):
 class Source(SourceCase):
     def test_the_guide(self) -> None:
         (manifest, settings), [values] = page_blocks("many-sites.md", "yaml"), page_blocks("many-sites.md", "ini")
-        restart, show, hold, release = page_blocks("many-sites.md")
+        restart, convert, show, hold, release = page_blocks("many-sites.md")
         first = self.git.publish({"settings.yaml": manifest, "compose.yaml": "services: {web: {image: nginx}}\n"})
         site = self.site("guide")
         pathlib.Path(site.host.folder, "config.yaml").write_text("")
@@ -96,6 +98,16 @@ class Source(SourceCase):
         self.assertRegex(shell(site, "mk status").stdout, f"Manifests +source +{first} +applied, healthy; held")
         follow(site, release)
         wait_standing(site, second)
+
+        project = "{name: app, services: {web: {image: x, environment: [PASSWORD]}}}"
+        pathlib.Path(site.host.folder, "compose.yaml").write_text(project)
+        follow(site, convert)
+        # The site has no node that could pull the image.
+        converted = yaml.safe_load_all((self.git.checkout / "deploy/app.yaml").read_text())
+        kept = yaml.safe_dump_all(each for each in converted if each["kind"] != "Job")
+        wait_standing(site, self.git.publish({"app.yaml": kept}))
+        [secret] = site.api.get("/api/v1/namespaces/app/secrets")["items"]
+        self.assertEqual(base64.b64decode(secret["data"]["PASSWORD"]), b"made-up")
 
         site.mk_kubectl("create", "serviceaccount", "editor")
         site.mk_kubectl("create", "clusterrolebinding", "editor", "--clusterrole=edit", "--serviceaccount=default:editor")

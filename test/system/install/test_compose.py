@@ -4,14 +4,18 @@ import glob
 import json
 import os
 import pathlib
+import shlex
 import shutil
 import unittest
 
 from lab import fixture
-from lab.backups import BackupCase
+from lab.backups import CLAIMS, BackupCase, fill_with_odd_files, tree
 from lab.compose import APP, Engine, app_archive, write_project
+from lab.laboratory import tools_image
 from lab.laptop import Laptop
 from lab.manual import shell
+from lab.podman import Podman
+from lab.source import start_registry
 from lab.wait import eventually
 
 FACTS = r"""
@@ -56,7 +60,8 @@ COMPARED = {
             networks: [inner]
           app:
             <<: *base
-            entrypoint: [sh, -c, 'sh /facts "$$@" > /out/new; echo app >> /out/order; mv /out/new /out/facts; exec httpd -f -p 80 -h /out', sh]
+            entrypoint: [sh, -c, 'sh /facts "$$@" > /out/new; echo app >> /out/order; mv /out/new /out/facts;
+                                  exec httpd -f -p 80 -h /out', sh]
             command: --password "${{PASSWORD}}" '$$(HOME)' ''
             depends_on: {{migrate: {{condition: service_completed_successfully}}}}
             env_file: app.env
@@ -77,7 +82,7 @@ COMPARED = {
             volumes: [./out:/out, ./facts:/facts:ro, ./app.conf:/etc/app.conf:ro, files:/seeded, ./app.conf:/inline:ro]
             secrets: [key]
             networks: [inner]
-            ports: ['7000:80']
+            ports: ['7000:80', '80:80', '127.0.0.1:53:80']
         volumes: {{files: }}
         networks: {{inner: , other: }}
         secrets: {{key: {{file: app.conf}}}}
@@ -85,6 +90,12 @@ COMPARED = {
 
 
 class ComposeCase(BackupCase):
+    def machine(self, *arguments, **settings):
+        """The machine's own Docker and Podman are hidden."""
+        cluster = super().machine(*arguments, **settings)
+        cluster.host.run("mount", "-t", "tmpfs", "engines", "/var/lib")
+        return cluster
+
     def project(self, cluster, files, name="shop"):
         self.home = write_project(pathlib.Path(cluster.host.folder, name), files)
         return self.home
@@ -126,7 +137,7 @@ class BesideCompose(ComposeCase):
         facts = eventually((out / "facts").read_text, 60)
         answers = {}
         for side, host, address in (("here", cluster.host, "127.0.0.1"), ("outside", neighbour, cluster.host.address)):
-            for port, path in ((7000, "order"), (7001, "name"), (7002, "name"), (7777, "name")):
+            for port, path in ((7000, "order"), (80, "order"), (53, "order"), (7001, "name"), (7002, "name"), (7777, "name")):
                 answers[side, port] = host.run("curl", "-s", "-m", "1", f"http://{address}:{port}/{path}", check=False).stdout
         for each in out.iterdir():
             each.unlink()
@@ -148,7 +159,7 @@ class BesideCompose(ComposeCase):
         (self.home / "out/order").touch()
         (self.home / "out/order").chmod(0o666)
 
-        self.assertIn(f"app answers at {cluster.host.address}:7000\n", self.compose(cluster, "up"))
+        self.assertRegex(self.compose(cluster, "up"), f"app answers at .*{cluster.host.address}:7000")
         own_facts, own_answers = self.observe(cluster, neighbour)
         self.assertEqual(own_facts, facts)
         self.assertEqual(own_answers, answers)
@@ -219,7 +230,7 @@ class Move(ComposeCase):
         self.compose(cluster, "down")
         engine.run(f"cd {self.home}; docker-compose up -d")
         self.assertEqual(self.page(cluster), "first\nold\nnew\nstate\nanonymous\n")
-        self.assertIn("has run since the volume shop_database was copied", self.refused(cluster, "up --take-over"))
+        self.assertIn("that the claim database lacks", self.refused(cluster, "up --take-over"))
 
         password = shell(cluster, "mk backup password").stdout
         cluster.host.end()
@@ -230,11 +241,70 @@ class Move(ComposeCase):
         new.start()
         eventually(lambda: self.page(new) == "first\nsecond\nold\nnew\nstate\nanonymous\n", 30, "the restored page")
 
+    def test_nothing_of_dockers_is_missed_or_shared(self):
+        cluster = self.site(None)
+        engine = Engine(cluster)
+        self.project(cluster, {"more.yaml": "services: {db: {volumes: [./real:/extra]}}", "compose.yaml": """
+            services:
+              db: {image: APP_IMAGE, restart: always, volumes: [data:/data, ../shared:/shared]}
+              tool: {image: APP_IMAGE, restart: always, profiles: [tools]}
+            volumes: {data: }
+            """})
+
+        def docker(script):
+            engine.run(f"cd {self.home}; {script}")
+
+        docker("docker-compose -p prod up -d")
+        self.assertIn("give -p prod", self.refused(cluster, "up --take-over"))
+        self.assertIn("prod-db-1 in docker uses", self.refused(cluster, "up --take-over --leave-behind prod"))
+        docker("docker-compose -p prod down -v; docker-compose -f compose.yaml -f more.yaml --profile tools up -d")
+        docker("docker exec shop-db-1 sh -c 'echo one > /data/file'; docker exec shop-tool-1 sh -c 'echo one > /state/file'")
+        self.assertIn("--leave-behind shop-tool-1", self.refused(cluster, "up --take-over --leave-behind db:/extra"))
+        self.assertIn("--leave-behind db:/extra", self.refused(cluster, "up --take-over --leave-behind shop-tool-1"))
+        self.compose(cluster, "up --take-over --leave-behind db:/extra --leave-behind shop-tool-1")
+        policy = engine.run("docker inspect -f '{{.HostConfig.RestartPolicy.Name}}' shop-db-1").stdout
+        self.assertEqual(policy, "unless-stopped\n")
+        self.compose(cluster, "up --profile tools")
+        self.assertEqual(self.inside(cluster, "db", "cat /data/file"), "one\n")
+        self.assertEqual(self.inside(cluster, "tool", "cat /state/file"), "one\n")
+
+        self.compose(cluster, "down")
+        docker("docker start shop-tool-1; docker exec shop-tool-1 sh -c 'echo two > /state/file'")
+        self.assertIn("--leave-behind tool:/state", self.refused(cluster, "up --take-over --profile tools"))
+        docker("docker start shop-db-1; docker exec shop-db-1 sh -c 'echo two > /data/file'; docker-compose --profile tools down")
+        self.assertIn("`kubectl -n shop delete pvc data`", self.refused(cluster, "up"))
+        shell(cluster, "kubectl -n shop delete pvc data")
+        self.compose(cluster, "up")
+        self.assertEqual(self.inside(cluster, "db", "cat /data/file"), "two\n")
+
+        docker(f"docker volume create -o type=none -o o=bind -o device={self.home}/real elsewhere")
+        self.edit("{data: }", "{data: {external: true, name: elsewhere}}")
+        self.assertIn("mounts the volume elsewhere from elsewhere", self.refused(cluster, "up"))
+        engine.install("docker", ["env", "false"])
+        self.assertIn("--leave-behind docker", self.refusal(cluster, f"cd {self.home}; DOCKER_HOST=x mk compose up -p new"))
+
+    def test_a_volume_of_podman_is_copied_with_all_its_attributes(self):
+        cluster = self.with_app(self.site(None))
+        podman = Podman(cluster.host)
+        write_project(pathlib.Path(cluster.host.folder), {"bin/podman": f'#!/bin/sh\nexec {shlex.join(podman.words)} "$@"\n'})
+        pathlib.Path(cluster.host.folder, "bin/podman").chmod(0o755)
+        podman("volume", "create", "shop_data")
+        source = json.loads(podman("volume", "inspect", "shop_data").stdout)[0]["Mountpoint"]
+        fill_with_odd_files(source)
+        self.project(cluster, {"compose.yaml": "{services: {a: {image: APP_IMAGE, volumes: [data:/seeded]}}, volumes: {data: }}"})
+        before = tree(source)
+        self.compose(cluster, "up")
+        self.assertEqual(tree(source), before)
+        copied = tree(self.path(cluster, "data", "shop"))
+        self.assertEqual(copied.pop(b".")[:3], before.pop(b".")[:3])
+        self.assertEqual(copied, before)
+
 
 SIMPLE = {".env": "WORD=one\n", "settings/a.conf": "a\n", "compose.yaml": """
     services:
       prepare: {image: APP_IMAGE, command: "sh -c 'echo ran >> /data/runs'", volumes: [data:/data]}
-      db: {image: APP_IMAGE, restart: always, volumes: [data:/data], depends_on: {prepare: {condition: service_completed_successfully}}}
+      db: {image: APP_IMAGE, restart: always, volumes: [data:/data],
+           depends_on: {prepare: {condition: service_completed_successfully}}}
       web: {image: APP_IMAGE, restart: always, environment: [WORD], volumes: [./settings:/etc/web:ro]}
       debug: {image: APP_IMAGE, restart: always, profiles: [debug]}
     volumes: {data: }
@@ -253,6 +323,7 @@ class Updates(ComposeCase):
         self.project(cluster, SIMPLE)
         self.assertEqual(self.changed_by(cluster, "up -d --profile debug"), {"prepare", "db", "web", "debug"})
         self.inside(cluster, "web", "echo kept > /state/written")
+        shell(cluster, "kubectl -n shop rollout restart deployment web; kubectl -n shop rollout status deployment web")
         self.assertEqual(self.changed_by(cluster), set())
         self.edit("one", "two", ".env")
         self.assertEqual(self.changed_by(cluster), {"web"})
@@ -263,9 +334,28 @@ class Updates(ComposeCase):
         self.assertEqual(self.changed_by(cluster), {"prepare", "db", "store"})
 
         self.compose(cluster, "down")
-        self.assertEqual(shell(cluster, "kubectl -n shop get deployments,jobs,services,secrets,networkpolicies -o name").stdout, "")
+        left = shell(cluster, "kubectl -n shop get deployments,jobs,services,secrets,networkpolicies -o name").stdout
+        self.assertEqual(left, "")
         self.compose(cluster, "up")
         self.assertEqual(self.inside(cluster, "store", "cat /data/runs"), "ran\n" * 3)
+
+    def test_a_moved_tag_updates_a_service_only_on_request(self):
+        cluster = self.machine({})
+        mirrors = {"shop.example": {"endpoint": ["http://" + cluster.host.at(5000)]}}
+        pathlib.Path(cluster.registries).write_text(json.dumps({"mirrors": mirrors}))
+        cluster.flags.append("--disable-default-registry-endpoint")
+        registry = start_registry(cluster.start().with_node().host)
+        self.project(cluster, {"compose.yaml": "services: {web: {image: shop.example/app, restart: always}}"})
+        registry.push(tools_image("app", b"1"), "app", "latest")
+        self.compose(cluster, "up")
+        registry.push(tools_image("app", b"2"), "app", "latest")
+        shell(cluster, f"mk images pull --private-registry {cluster.registries} shop.example/app")
+        shell(cluster, "kubectl -n shop delete pods --all; kubectl -n shop rollout status deploy/web")
+        self.assertEqual(self.changed_by(cluster), set())
+        self.assertEqual(self.inside(cluster, "web", "cat /extra"), "31")
+        self.assertEqual(self.changed_by(cluster, "up --pull always"), {"web"})
+        self.assertEqual(self.inside(cluster, "web", "cat /extra"), "32")
+        self.assertEqual(self.changed_by(cluster, "up --pull always"), set())
 
     def test_a_mistake_is_named_and_leaves_the_project_running(self):
         cluster = self.with_app(self.site(None))
@@ -273,12 +363,15 @@ class Updates(ComposeCase):
         self.compose(cluster, "up")
         pods = self.pods(cluster)
         shell(cluster, "kubectl -n shop create service clusterip mine --tcp 80")
+        cluster.api.create(CLAIMS.format("shop"), {"metadata": {"name": "mine"}, "spec": {
+            "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}})
         for old, new, message in (
-                ("web: {image: " + APP, "web: {image: absent:1, pull_policy: never", "compose.yaml:4: the node cannot pull absent:1"),
-                ("environment: [WORD]", "mem_limit: 1m, mem_reservation: 2m", "compose.yaml:4: .*must be less than or equal"),
+                ("web: {image: " + APP, "web: {image: absent:1, pull_policy: never", "yaml:5: the node cannot pull absent:1"),
+                ("environment: [WORD]", "mem_limit: 1m, mem_reservation: 2m", "compose.yaml:5: .*must be less than or equal"),
                 ("  web:", "  mine:", "has service/mine, which is not of the project"),
                 ("./settings:/etc/web:ro", "'${UNSET}/settings:/etc/web'", "the node has no /settings"),
-                ("volumes: {data: }", "volumes: {data: {external: true, name: other}}", "the external volume other does not exist")):
+                ("volumes: {data: }", "volumes: {data: {name: mine}}", "the claim shop/mine is not of the project"),
+                ("volumes: {data: }", "volumes: {data: {external: true, name: other}}", "volume other does not exist")):
             self.edit(old, new)
             self.assertRegex(self.refused(cluster, "up"), message)
             (self.home / "compose.yaml").write_text(original)

@@ -3,7 +3,6 @@
 MK_COMPOSE_PROJECTS names a directory with further projects, one in each subdirectory.
 """
 
-import base64
 import json
 import os
 import pathlib
@@ -50,7 +49,8 @@ FORMS = {
           merged: {volumes: [second:/a], environment: [HEX=new], ports: ['24:24'], working_dir: !reset null}
           extended: {ports: !override ['82:80'], command: [new], environment: {FROM_BASE: }}
     """}
-PIECES = ["$A", "${A}", "$$", "${U:-", "${A:-", "${E:+", "${A+", "${E-", "}", "}", "{", " ", "#", " #", "x", "\\", "\\n", "'", '"', "=",
+PIECES = ["$A", "${A}", "$$", "${U:-", "${A:-", "${E:+", "${A+", "${E-", "}", "}", "{", " ", "#", " #", "x", "\\", "\\n",
+          "'", '"', "=",
           "é", "$", ":", "\\$", "$U"]
 
 
@@ -73,7 +73,8 @@ def read_by_compose(directory):
             "environment": {key: value for key, value in service.get("environment", {}).items() if value is not None},
             "words": (service.get("entrypoint") or []) + (service.get("command") or []),
             "test": [each for each in service.get("healthcheck", {}).get("test", [])[1:]],
-            "ports": {(each.get("host_ip", "").replace("0.0.0.0", ""), int(each.get("published", 0)), each["target"], each["protocol"])
+            "ports": {(each.get("host_ip", "").replace("0.0.0.0", ""), int(each.get("published", 0)),
+                       each["target"], each["protocol"])
                       for each in service.get("ports", []) if service.get("network_mode") != "host"},
             "mounts": {os.path.normpath(each["target"]): each.get("read_only", False) for each in service.get("volumes", [])},
             "volumes": volumes}
@@ -88,7 +89,7 @@ def read_by_mk(directory, expected):
     objects = {(each["kind"], each["metadata"]["name"]): each for each in yaml.load_all(done.stdout, yaml.CSafeLoader)}
 
     def secret(name):
-        return {key: base64.b64decode(value).decode(errors="replace") for key, value in objects["Secret", name]["data"].items()}
+        return objects["Secret", name]["stringData"]
 
     out = {}
     for (kind, name), workload in objects.items():
@@ -105,13 +106,16 @@ def read_by_mk(directory, expected):
             values[each["name"]] = secret(source["name"])[source["key"]] if source else expand(each["value"])
         test = [expand(each) for each in container.get("readinessProbe", {}).get("exec", {}).get("command", [])]
         mounts = {each["mountPath"]: each for each in container["volumeMounts"]}
+        has_added_shell = test[:2] == ["/bin/sh", "-c"] != known.get("test", [])[:2]
         out[name] = {
-            "project": workload["metadata"]["labels"]["compose.mk.io/project"], "image": known.get("image") and container["image"],
+            "project": workload["metadata"]["labels"]["compose.mk.io/project"],
+            "image": known.get("image") and container["image"],
             "directory": container.get("workingDir"),
             "environment": {key: value for key, value in values.items() if not key.startswith("mk.io/")},
             "words": [expand(each) for each in container.get("command", []) + container.get("args", [])],
-            "test": [] if test == ["mk.io/image-healthcheck"] else test[2:] if test[:2] == ["/bin/sh", "-c"] != known.get("test", [])[:2] else test,
-            "ports": {(each.get("hostIP", ""), each["hostPort"] * (each["hostPort"] < 61000), each["containerPort"], each["protocol"].lower())
+            "test": [] if test == ["mk.io/image-healthcheck"] else test[2:] if has_added_shell else test,
+            "ports": {(each.get("hostIP", ""), each["hostPort"] * (each["hostPort"] < 61000),
+                       each["containerPort"], each["protocol"].lower())
                       for each in container.get("ports", [])},
             "mounts": {path: mounts[path].get("readOnly", False) and (known["mounts"][path] or "--" not in mounts[path]["name"])
                        for path in known.get("mounts", {}) if path in mounts},
@@ -148,7 +152,8 @@ class Files(unittest.TestCase):
             chance = random.Random(seed)
             first, second, third = ("".join(chance.choices(PIECES, k=chance.randint(1, 5))) for _ in range(3))
             quote = chance.choice(["", "'", '"'])
-            service = {"image": "x", "env_file": "v.env", "environment": {"W": second}, "command": "run " + third.replace("{", "")}
+            service = {"image": "x", "env_file": "v.env", "environment": {"W": second},
+                       "command": "run " + third.replace("{", "")}
             accepted += self.compare({".env": "A=a b\nE=\n", "v.env": f"V={quote}{first}{quote}\n",
                                       "compose.yaml": json.dumps({"services": {"a": service}})})
         self.assertGreater(accepted, 5)

@@ -1,7 +1,4 @@
-"""The real Compose with a real engine on a host of the laboratory, and an image for its projects.
-
-The engine is Podman. MK_DOCKERD names a directory with `dockerd` and `docker`, which are then used instead.
-"""
+"""The real Compose and Docker on a host of the laboratory, and an image for their projects."""
 
 import os
 import pathlib
@@ -13,7 +10,6 @@ from typing import Any
 from lab import programs
 from lab.laboratory import tools_layer
 from lab.manual import shell
-from lab.podman import Podman
 from lab.wait import eventually
 from oci_image import Image, write_tarball
 
@@ -51,18 +47,12 @@ class Engine:
         self.folder = pathlib.Path(host.folder)
         self.socket = "unix:///run/engine.sock"
         shell(cluster, "true")
-        if dockerd := os.environ.get("MK_DOCKERD"):
-            host.run("mount", "-t", "tmpfs", "docker", "/var/lib")
-            host.start(str(self.folder / "engine.log"), "env", f"PATH={dockerd}:{os.environ['PATH']}", "dockerd",
-                       "--data-root", str(self.folder / "docker"), "--host", self.socket, "--cgroup-parent", host.cgroup)
-            self.install("docker", ["env", "DOCKER_HOST=" + self.socket, dockerd + "/docker"])
-        else:
-            podman = Podman(host)
-            settings = self.folder / "containers.conf"
-            settings.write_text('[containers]\ndefault_ulimits = ["nofile=1024:1024", "nproc=1024:1024"]\nlog_driver = "k8s-file"\n')
-            words = ["env", f"CONTAINERS_CONF={settings}", *podman.words]
-            host.start(str(self.folder / "engine.log"), *words, "system", "service", "--time", "0", self.socket)
-            self.install("docker", words)
+        # The machine's own Docker must see nothing of this one.
+        for path in ("/var/lib", "/etc/docker"):
+            host.run("sh", "-c", f"[ ! -d {path} ] || mount -t tmpfs docker {path}")
+        host.start(str(self.folder / "engine.log"), programs.need("dockerd"), "--data-root", str(self.folder / "docker"),
+                   "--host", self.socket, "--cgroup-parent", host.cgroup, "--exec-opt", "native.cgroupdriver=cgroupfs")
+        self.install("docker", ["env", "DOCKER_HOST=" + self.socket, programs.need("docker")])
         self.install("docker-compose", ["env", "DOCKER_HOST=" + self.socket, "DOCKER_API_VERSION=1.41",
                                         programs.need("docker-compose"), "--progress", "plain"])
         eventually(lambda: self.run("docker-compose ls"), 60, "the engine's socket")

@@ -21,6 +21,8 @@ DEBIAN = {
     "avahi-daemon": "avahi-daemon",
     "containerd": "containerd",
     "ctr": "containerd",
+    "docker": "docker.io",
+    "dockerd": "docker.io",
     "etcd": "etcd-server",
     "etcdctl": "etcd-client",
     "firewalld": "firewalld",
