@@ -1,5 +1,7 @@
 #include "manifest_settings.h"
 
+#include "mk/base/files.h"
+#include "mk/base/strings.h"
 #include "mk/base/url_parts.h"
 #include "mk/pki/certificate.h"
 
@@ -15,6 +17,13 @@ std::string source_digest(const Options& options) {
                        : "digest-" + pki::sha256_hex(place + " " + options.source_folder).substr(0, kDigits);
 }
 
+std::string source_key_digest(const Options& options) {
+  constexpr std::size_t kDigits = 12;
+  if (options.source_key_file.empty()) return "";
+  return "digest-" +
+         pki::sha256_hex(trim(read_file(options.source_key_file).value_or(""))).substr(0, kDigits);
+}
+
 }  // namespace
 
 std::vector<Setting> manifest_settings() {
@@ -27,7 +36,8 @@ std::vector<Setting> manifest_settings() {
       Setting("source-folder", &Options::source_folder,
               "directory of the source that has the manifests (default: all of it)"),
       Setting("source-key-file", &Options::source_key_file,
-              "file with the public key in PEM that must have signed each revision"),
+              "file with the public key in PEM that must have signed each revision")
+          .shared({"sourceKey", Agreement::kAdvised, source_key_digest}),
       Setting("source-window", &Options::source_window,
               "time in which a new revision may be applied, for example \"sat,sun 22:00-04:00 "
               "Europe/Berlin\" (default: always)"),

@@ -5,4 +5,5 @@ mk_room(node FLOOR 11 SMALL
        kubectl preflight rootless membership credentials
   BY_PATH
     kinds  # the schemas of CustomResourceDefinitions
+    manifests/standing.cc  # HelmCharts
     server_manifests.cc)  # mk's own requests and answers

@@ -526,7 +526,9 @@ Result<void> ServerRole::apply_manifests(client::Client& admin) {
                                 process_.pool,
                                 admin,
                                 std::to_string(files_.server_id),
+                                files_.cluster_id,
                                 options_.site_values_file,
+                                options_.paths().manifests(),
                                 [this] { return membership_->store().status().leading; },
                                 [this](const std::string& node) { return api_->kubelet_of(node); }};
   manifests_ = std::make_unique<ServerManifests>(options_, std::move(server), std::move(source));

@@ -29,6 +29,8 @@ struct ArchiveSelection {
   std::function<bool(std::string_view path)> wants;
   std::size_t files_max = 0, file_bytes_max = 0, bytes_max = 0;
 };
+// A symbolic link or an empty directory may stand for files that the archive lacks. It counts as an empty
+// file whose path ends with a slash.
 struct ArchiveFiles {
   std::map<std::string, std::string> files;  // by path
   std::string root;                          // "shop-main/", if all entries are in that directory

@@ -4,6 +4,11 @@
 
 #include <algorithm>
 
+#include "manifests/single_run.h"
+#include "mk/api/secrets.h"
+#include "mk/api/views/corev1.h"
+#include "mk/registry/workloads.h"
+
 namespace mk::node {
 namespace {
 
@@ -17,24 +22,40 @@ bool is_builtin_group(const std::string& group) {
   return group.find('.') == std::string::npos || std::ranges::any_of(api::builtin_resources(), has_it);
 }
 
+// A pod can define a kind only with a service account that has the right to do so.
+bool may_be_operator(const Manifest& manifest) {
+  const api::ResourceInfo* resource = api::find_builtin(manifest.gvk);
+  return resource != nullptr && std::ranges::any_of(registry::workload_kinds(), [&](const auto& kind) {
+           return kind.resource == resource->gvr &&
+                  !kind.pod_template(api::Object(manifest.object)).spec().service_account_name().empty();
+         });
+}
+
+bool is_secret(const Manifest& manifest) {
+  return manifest.gvk.group.empty() && manifest.gvk.kind == "Secret";
+}
+
 Error about(const Manifest& manifest, Error error) {
-  const bool is_secret = manifest.gvk.group.empty() && manifest.gvk.kind == "Secret";
   // Such an error can quote a key or a value, and it goes into the log and into alerts.
-  if (is_secret && !error.is(Reason::kNotFound) && !error.is(Reason::kServiceUnavailable))
+  if (is_secret(manifest) && !error.is(Reason::kNotFound) && !error.is(Reason::kServiceUnavailable))
     error = Error(error.reason(), "the API refuses it; mk kubectl apply --dry-run=server -f FILE shows why");
   return std::move(error).wrap(manifest.gvk.kind + " " + manifest.key.str());
 }
 
 }  // namespace
 
-Applier::Applier(client::Client& admin, const ManifestSet& set) : admin_(admin) {
+Applier::Applier(client::Client& admin, const ManifestSet& set, Ledger& ledger)
+    : admin_(admin), ledger_(ledger) {
   for (const auto& [path, file] : set.files)
     for (const Manifest& each : file.manifests) {
       const std::string &kind = each.gvk.kind, &name = each.key.name;
       if (kind == "Namespace") namespaces_.insert(name);
-      if (kind == "CustomResourceDefinition") defined_groups_.insert(name.substr(name.find('.') + 1));
       has_chart_ |= each.gvk.group == kChartGroup;
       has_limits_ |= kind == "ResourceQuota" || kind == "LimitRange";
+      if (ledger.has(each)) continue;
+      if (kind == "CustomResourceDefinition") changed_groups_.insert(name.substr(name.find('.') + 1));
+      has_changed_chart_ |= each.gvk.group == kChartGroup;
+      has_changed_operator_ |= may_be_operator(each);
     }
 }
 
@@ -62,27 +83,39 @@ rt::Task<RecordedObject> Applier::recorded(const Manifest& manifest) {
   co_return out;
 }
 
-rt::Task<Result<void>> Applier::send(const Manifest& manifest, Mode mode) {
+rt::Task<Result<api::Object>> Applier::find(const Manifest& manifest) {
+  MK_CO_ASSIGN(const api::ResourceInfo resource, co_await resource_of(manifest.gvk));
+  const api::Key key = (co_await recorded(manifest)).key;
+  auto live = co_await admin_.get(resource.gvr, key);
+  if (!live.ok() && live.error().is(Reason::kNotFound)) co_return api::Object();
+  co_return live;
+}
+
+rt::Task<Result<api::Object>> Applier::send(const Manifest& manifest, Mode mode) {
   MK_CO_ASSIGN(const api::ResourceInfo resource, co_await resource_of(manifest.gvk));
   api::Key key = (co_await recorded(manifest)).key;
-  api::Json object = manifest.object;
+  api::Json object =
+      manifest.runs_once && mode == Mode::kWrite ? with_run_finalizer(manifest) : manifest.object;
+  if (mode == Mode::kDryRunRenamed) {
+    key.name = "mk-" + manifest.digest;
+    object.at("metadata").as_object()["name"] = key.name;
+  }
   if (mode == Mode::kDryRunElsewhere) {
     key.ns = kStandInNamespace;
     object.at("metadata").as_object()["namespace"] = kStandInNamespace;
   }
   client::WriteOptions options;
   options.field_manager = kManifestManager;
-  options.force = true;
+  options.force = mode != Mode::kDryRunUnforced;
   options.dry_run = mode != Mode::kWrite;
-  MK_CO_TRY(co_await admin_.patch(resource.gvr, std::move(key), "", client::PatchType::kApply,
-                                  std::move(object), std::move(options)));
-  co_return ok();
+  co_return co_await admin_.patch(resource.gvr, std::move(key), "", client::PatchType::kApply,
+                                  std::move(object), std::move(options));
 }
 
 bool Applier::may_change_definition(const api::Gvk& gvk) const {
   if (api::find_builtin(gvk) != nullptr) return false;
-  if (defined_groups_.contains(gvk.group)) return true;
-  return has_chart_ && gvk.group != kChartGroup && !is_builtin_group(gvk.group);
+  if (changed_groups_.contains(gvk.group)) return true;
+  return has_changed_chart_ && gvk.group != kChartGroup && !is_builtin_group(gvk.group);
 }
 
 // A webhook that is down must not block the set, because the set may be its repair.
@@ -101,10 +134,27 @@ bool Applier::is_conclusive(const Manifest& manifest, const Error& error, Mode m
   }
 }
 
-rt::Task<Result<void>> Applier::dry_run(const Manifest& manifest) {
-  if (may_change_definition(manifest.gvk)) co_return ok();
-  // An operator may define the kind once it runs.
-  if (!is_builtin_group(manifest.gvk.group) && !(co_await resource_of(manifest.gvk)).ok()) co_return ok();
+// An object that would be valid under another name has changed a field that is immutable.
+rt::Task<Result<void>> Applier::check_replacement(const Manifest& manifest, Error refusal) {
+  const api::Object live = (co_await find(manifest)).value_or({});
+  if (!live && manifest.gvk.kind == "Service")
+    refusal = Error(Reason::kInvalid, refusal.message() +
+                                          "; if a Service that the set has lost holds its port "
+                                          "or its address, delete that one with kubectl");
+  refusal = about(manifest, std::move(refusal));
+  if (!live || !(co_await send(manifest, Mode::kDryRunRenamed)).ok()) co_return refusal;
+  if (manifest.runs_once && has_finished(manifest, live)) co_return ok();
+  co_return std::move(refusal).wrap(
+      manifest.runs_once
+          ? "an object must end, or be deleted with kubectl, before its new text can run"
+          : "an object cannot take its change; rename it, or delete it with kubectl if it has no data");
+}
+
+rt::Task<Result<void>> Applier::dry_run(const Manifest& manifest, UnknownKinds unknown) {
+  if (ledger_.has(manifest) || may_change_definition(manifest.gvk)) co_return ok();
+  const bool may_wait = unknown == UnknownKinds::kWait || has_changed_operator_;
+  if (may_wait && !is_builtin_group(manifest.gvk.group) && !(co_await resource_of(manifest.gvk)).ok())
+    co_return ok();
   Mode mode = Mode::kDryRun;
   auto tried = co_await send(manifest, mode);
   const bool brings_namespace = has_chart_ || namespaces_.contains(manifest.key.ns);
@@ -113,13 +163,49 @@ rt::Task<Result<void>> Applier::dry_run(const Manifest& manifest) {
     tried = co_await send(manifest, mode);
   }
   if (tried.ok() || !is_conclusive(manifest, tried.error(), mode)) co_return ok();
+  if (tried.error().is(Reason::kInvalid)) co_return co_await check_replacement(manifest, tried.error());
   co_return about(manifest, std::move(tried).error());
 }
 
+rt::Task<Result<void>> Applier::run_once(const Manifest& manifest, api::Object live) {
+  if (live) MK_CO_TRY(co_await record_run(admin_, ledger_, manifest, live));
+  if (ledger_.has(manifest)) co_return ok();
+  auto sent = co_await send(manifest, Mode::kWrite);
+  if (!sent.ok() && sent.error().is(Reason::kInvalid) && live && has_finished(manifest, live)) {
+    client::DeleteOptions options;
+    options.uid = live.uid();
+    options.propagation = "Background";
+    MK_CO_TRY(co_await admin_.remove(api::find_builtin(manifest.gvk)->gvr, live.key(), std::move(options)));
+    sent = co_await send(manifest, Mode::kWrite);
+  }
+  MK_CO_TRY(sent);
+  co_return co_await record_run(admin_, ledger_, manifest, *sent);
+}
+
+rt::Task<Result<void>> Applier::write(const Manifest& manifest) {
+  MK_CO_ASSIGN(const api::Object live, co_await find(manifest));
+  if (manifest.runs_once) co_return co_await run_once(manifest, live);
+  if (live && ledger_.has(manifest)) co_return ok();
+  MK_CO_TRY(co_await send(manifest, Mode::kWrite));
+  ledger_.add(manifest);
+  co_return ok();
+}
+
 rt::Task<Result<void>> Applier::apply(const Manifest& manifest) {
-  auto applied = co_await send(manifest, Mode::kWrite);
+  auto applied = co_await write(manifest);
   if (applied.ok()) co_return ok();
   co_return about(manifest, std::move(applied).error());
+}
+
+rt::Task<bool> Applier::differs(const Manifest& manifest) {
+  if (manifest.runs_once) co_return false;
+  if (is_secret(manifest)) {  // The API sees no conflict between stringData and data.
+    const api::Object wanted(manifest.object), live = (co_await find(manifest)).value_or({});
+    for (const auto& [name, text] : api::corev1::Secret(wanted).string_data())
+      if (live && api::secret_value(live, name) != text) co_return true;
+  }
+  const auto tried = co_await send(manifest, Mode::kDryRunUnforced);
+  co_return !tried.ok() && tried.error().is(Reason::kConflict);
 }
 
 }  // namespace mk::node

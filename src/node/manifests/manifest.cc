@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include "manifests/across_files.h"
+#include "mk/api/resource.h"
 #include "mk/api/yaml_file.h"
 #include "mk/base/strings.h"
 #include "mk/pki/certificate.h"
@@ -16,19 +18,42 @@ using Content = ManifestFile::Content;
 
 constexpr std::string_view kSkipMark = ".skip";
 
-Result<void> add(const Json& object, const std::string& where, std::vector<Manifest>& out) {
-  const auto kind = api::str(object, "kind");
-  if (kind.ends_with("List") && api::find(object, "items") != nullptr) {
-    for (const Json& item : api::list(object, "items")) MK_TRY(add(item, where, out));
+// The order of keys does not count.
+std::string canonical_text(const Json& node) {
+  std::vector<std::string> parts;
+  if (node.is_array()) std::ranges::transform(node.get_array(), std::back_inserter(parts), canonical_text);
+  if (!node.is_object()) return node.is_array() ? "[" + join(parts, ",") + "]" : api::to_json(node);
+  for (const auto& each : node.get_object())
+    parts.push_back(api::to_json(api::text(each.key())) + canonical_text(each.value()));
+  std::ranges::sort(parts);
+  return "{" + join(parts, ",") + "}";
+}
+
+bool runs_once(const api::Gvk& gvk, const Json& object) {
+  if (gvk.group == "batch") return gvk.kind == "Job";
+  return gvk.group.empty() && gvk.kind == "Pod" &&
+         api::str(object, "spec.restartPolicy", "Always") != "Always";
+}
+
+Result<void> add(const Json& written, const SiteValues& values, std::vector<Manifest>& out) {
+  if (api::str(written, "kind").ends_with("List") && api::find(written, "items") != nullptr) {
+    for (const Json& item : api::list(written, "items")) MK_TRY(add(item, values, out));
     return ok();
   }
   Manifest manifest;
-  manifest.gvk = api::parse_gvk(api::str(object, "apiVersion"), kind);
+  Json& object = manifest.object = written;
+  MK_TRY(values.substitute(object));
+  manifest.gvk = api::parse_gvk(api::str(object, "apiVersion"), api::str(object, "kind"));
   manifest.key = api::Key(std::string(api::str(object, "metadata.namespace")),
                           std::string(api::str(object, "metadata.name")));
-  if (kind.empty() || manifest.gvk.version.empty() || manifest.key.name.empty())
-    return Error(Reason::kInvalid, where + ": an object needs apiVersion, kind and metadata.name");
-  manifest.object = object;
+  if (manifest.gvk.kind.empty() || manifest.gvk.version.empty() || manifest.key.name.empty())
+    return Error(Reason::kInvalid, "an object needs apiVersion, kind and metadata.name");
+  if (const auto* builtin = api::find_builtin(manifest.gvk); builtin != nullptr && !builtin->namespaced) {
+    manifest.key.ns.clear();
+    object.at("metadata").as_object().erase("namespace");
+  }
+  manifest.runs_once = runs_once(manifest.gvk, object);
+  manifest.digest = short_digest(canonical_text(manifest.runs_once ? written : object));
   out.push_back(std::move(manifest));
   return ok();
 }
@@ -37,8 +62,19 @@ Result<void> add(const Json& object, const std::string& where, std::vector<Manif
 // file.
 bool resembles_object(const Json& document) {
   constexpr std::string_view kFields[] = {"apiVersion", "kind", "metadata"};
+  constexpr std::string_view kGroupsOfTools[] = {"skaffold", "backstage.io", "kind.x-k8s.io", "k3d.io"};
   const auto has = [&document](std::string_view field) { return api::member(document, field) != nullptr; };
-  return std::ranges::count_if(kFields, has) >= 2;
+  return std::ranges::count_if(kFields, has) >= 2 &&
+         std::ranges::count(kGroupsOfTools, api::parse_gvk(api::str(document, "apiVersion"), "").group) == 0;
+}
+
+// The files of other tools have nested values, and an answer such as "404: Not Found" has none.
+bool resembles_settings(const Json& document) {
+  if (!document.is_object()) return document.is_array();
+  const api::JsonObject& fields = document.get_object();
+  if (fields.contains("error") || fields.contains("errors") || fields.contains("message")) return false;
+  return fields.contains("apiVersion") || fields.contains("version") ||
+         std::ranges::any_of(fields, [](const auto& each) { return each.value().is_structured(); });
 }
 
 bool is_kustomization(std::string_view path) {
@@ -60,27 +96,34 @@ bool ends_within_line(std::string_view text) {
 
 Result<ManifestFile> read_manifest_file(std::string_view path, const std::string& text,
                                         const SiteValues& values) {
-  if (trim(text).empty()) return ManifestFile{Content::kBlank};
+  if (trim(text).empty()) return ManifestFile{.may_be_failed_download = true};
   auto documents = api::parse_manifest_file(text);
   if (!documents.ok()) {
     const bool names_version = replace_all(text, {"\0", 1}, "").find("apiVersion") != std::string::npos;
-    return names_version ? Result<ManifestFile>(documents.error()) : ManifestFile{Content::kOther};
+    if (names_version) return documents.error();
+    const bool may_be_json_with_comments = trim(text).starts_with('{') && trim(text).ends_with('}');
+    return ManifestFile{.content = Content::kOther, .may_be_failed_download = !may_be_json_with_comments};
   }
-  if (std::ranges::all_of(*documents, &Json::is_null)) return ManifestFile();
+  if (std::ranges::all_of(*documents, &Json::is_null))
+    return ManifestFile{.may_be_failed_download = ends_within_line(text)};
   if (is_kustomization(path)) {
-    if (std::ranges::all_of(*documents, only_lists_files)) return ManifestFile{Content::kOther};
+    if (std::ranges::all_of(*documents, only_lists_files))
+      return ManifestFile{.content = Content::kOther,
+                          .resources = api::strings(documents->front(), "resources")};
     return Error(
         Reason::kInvalid,
         "mk does not run kustomize; use the output of kustomize build instead, or skip this directory "
         "with a file DIRECTORY.skip");
   }
-  if (std::ranges::none_of(*documents, resembles_object)) return ManifestFile{Content::kOther};
-  ManifestFile out{.ends_within_line = ends_within_line(text)};
-  for (std::size_t number = 0; Json & document : *documents) {
+  if (std::ranges::none_of(*documents, resembles_object))
+    return ManifestFile{.content = Content::kOther,
+                        .may_be_failed_download = std::ranges::none_of(*documents, resembles_settings)};
+  ManifestFile out{.ends_within_line = ends_within_line(text), .sum = pki::sha256_hex(text)};
+  for (std::size_t number = 0; const Json& document : *documents) {
     const std::string where = fmt::format("document {}", ++number);
     if (document.is_null()) continue;
-    if (auto done = values.substitute(document); !done.ok()) return std::move(done).error().wrap(where);
-    MK_TRY(add(document, where, out.manifests));
+    if (auto done = add(document, values, out.manifests); !done.ok())
+      return std::move(done).error().wrap(where);
   }
   return out;
 }
@@ -120,6 +163,11 @@ std::string revision_of(const SetFiles& files) {
   return pki::sha256_hex(sums).substr(0, kDigits);
 }
 
+std::string short_digest(std::string_view text) {
+  constexpr std::size_t kDigits = 16;
+  return pki::sha256_hex(text).substr(0, kDigits);
+}
+
 std::vector<std::string> ManifestSet::other_files() const {
   std::vector<std::string> out;
   for (const auto& [path, file] : files)
@@ -141,6 +189,8 @@ ManifestSet read_manifest_set(const SetFiles& files, SiteValues values) {
       file = Error(Reason::kInvalid, fmt::format("the set has more than {} objects", kSetObjectsMax));
     out.files[path] = file.ok() ? std::move(*file) : ManifestFile{.error = file.error().message()};
   }
+  merge_duplicates(out);
+  check_kustomizations(out);
   return out;
 }
 

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -24,24 +25,30 @@ void erase_skipped(SetFiles& files);
 // Equal files have the same revision on each site, however they have come there.
 std::string revision_of(const SetFiles& files);
 
+std::string short_digest(std::string_view text);
+
 // An object as somebody wants it.
 struct Manifest {
   api::Gvk gvk;
   api::Key key;  // as written: no namespace may mean "default"
   api::Json object;
+  // A Job, or a Pod that can end. Its digest leaves out the site's values, so a new password does not run it.
+  bool runs_once = false;
+  std::string digest = {};
 };
 
 struct ManifestFile {
   enum class Content {
     kManifests,  // There may be none, as in a file of comments.
-    kBlank,
-    kOther,  // It is another file of a repository, such as a package.json.
+    kOther,      // It is another file of a repository, such as a package.json.
   };
 
   Content content = Content::kManifests;
   std::vector<Manifest> manifests = {};
-  bool ends_within_line = false;  // An interrupted download nearly always does.
-  std::string error = {};
+  bool ends_within_line = false;        // An interrupted download nearly always does.
+  bool may_be_failed_download = false;  // It has no object, and is blank, cut off or like a page of error.
+  std::optional<std::vector<std::string>> resources = {};  // of a kustomization
+  std::string sum = {}, error = {};
 };
 
 struct ManifestSet {

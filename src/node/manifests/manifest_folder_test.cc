@@ -171,7 +171,7 @@ TEST_CASE("a set is applied in the order of need, and not at all if the dry run 
   Folder folder;
   folder.write("a.yaml",
                "{apiVersion: apps/v1, kind: Deployment, metadata: {name: web, namespace: n}}\n---\n" +
-                   config("c", ", namespace: n"));
+                   config("c", ", namespace: n, labels: {a: c}"));
   folder.write("b.yaml", "{apiVersion: v1, kind: Namespace, metadata: {name: n}}\n");
   const std::string bad = GENERATE(config("refused"), config("c", ", namespace: n, labels: {a: b}"),
                                    "{apiVersion: app/v1, kind: Deployment, metadata: {name: a}}",
@@ -208,7 +208,9 @@ TEST_CASE("an applied set is healthy when its workloads have rolled out and no J
           "status: {observedGeneration: 9, updatedReplicas: 1, availableReplicas: 1}"},
       Row{kStatefulSets, "StatefulSet", "spec: {}", "spec: {updateStrategy: {type: OnDelete}}"},
       Row{kDaemonSets, "DaemonSet", "status: {desiredNumberScheduled: 1}", "status: {observedGeneration: 9}"},
-      Row{kJobs, "Job", "status: {conditions: [{type: Failed, status: 'True'}]}", "spec: {}"});
+      Row{kJobs, "Job", "status: {conditions: [{type: Failed, status: 'True'}]}", "status: {ready: 1}"},
+      Row{kJobs, "Job", "status: {active: 1}", "status: {conditions: [{type: Complete, status: 'True'}]}"},
+      Row{kPods, "Pod", "status: {phase: Running}", "status: {conditions: [{type: Ready, status: 'True'}]}"});
   const std::string head = "apiVersion: " + row.resource.api_version() + "\nkind: " + row.kind +
                            "\nmetadata: {name: a, namespace: default}\n";
   Folder folder;
@@ -256,6 +258,30 @@ TEST_CASE("a file without objects deletes nothing, and is reported until it has 
   });
 }
 
+TEST_CASE("a Job whose run was not recorded before a power cut does not run again", "[manifests]") {
+  Folder folder;
+  const api::Key key("default", "seed");
+  bool is_cut = true;
+  folder.client.intercept = [&](const client::FakeClient::Action& action) {
+    return is_cut && action.resource == api::resources::kSecrets &&
+                   folder.client.find(api::resources::kJobs, key)
+               ? Error(Reason::kServiceUnavailable, "no power")
+               : ok();
+  };
+  folder.write("a.yaml", "{apiVersion: batch/v1, kind: Job, metadata: {name: seed}}");
+  folder.run([&]() -> rt::Task<> {
+    CHECK(co_await folder.soon([&] { return folder.record().find("no power") != std::string::npos; }));
+    CHECK((co_await folder.client.remove(api::resources::kJobs, key, client::DeleteOptions())).ok());
+    CHECK(folder.client.find(api::resources::kJobs, key));
+    is_cut = false;
+    folder.write("b.yaml", config("later"));
+    CHECK(co_await folder.soon([&] { return folder.has("default", "later"); }));
+    folder.write("c.yaml", config("last"));
+    CHECK(co_await folder.soon([&] { return folder.has("default", "last"); }));
+    CHECK_FALSE(folder.client.find(api::resources::kJobs, key));
+  });
+}
+
 TEST_CASE("a file that is cut off is not applied", "[manifests]") {
   const std::string first = config("one") + "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: tw";
   Folder folder;
@@ -268,16 +294,17 @@ TEST_CASE("a file that is cut off is not applied", "[manifests]") {
   });
 }
 
-TEST_CASE("nothing is deleted while another file is empty or has no target", "[manifests]") {
-  const bool is_link = GENERATE(false, true);
+TEST_CASE("nothing is deleted while another file is incomplete or has no target", "[manifests]") {
+  const std::string text = GENERATE("link", "", "404: Not Found", "<html>\n", R"({"errors": ["no"]})",
+                                    "# Licen", "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: mov");
   Folder folder;
   folder.write("a.yaml", config("one") + config("moved"));
   folder.run([&]() -> rt::Task<> {
     CHECK(co_await folder.soon([&] { return folder.record().find("default/moved") != std::string::npos; }));
-    if (is_link)
+    if (text == "link")
       std::filesystem::create_symlink("absent", folder.dir.path() + "/b.yaml");
     else
-      folder.write("b.yaml", "");
+      folder.write("b.yaml", text);
     folder.write("a.yaml", config("one"));
     CHECK_FALSE(co_await folder.soon([&] { return !folder.has("default", "moved"); }));
     const auto standing = co_await folder.manifests.standing();

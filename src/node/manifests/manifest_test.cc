@@ -50,6 +50,26 @@ TEST_CASE("a checkout has other files beside its manifests", "[manifests]") {
     CHECK_FALSE(may_belong_to_set(path));
 }
 
+TEST_CASE("a kustomization must list exactly the manifests below it", "[manifests]") {
+  const auto error_of = [](const std::string& list) {
+    const SetFiles files{{"k/a.yaml", kConfig},
+                         {"k/sub/b.yaml", kConfig},
+                         {"other.yaml", kConfig},
+                         {"k/kustomization.yaml", "resources: [" + list + "]\n"}};
+    return read_manifest_set(files, {}).files.at("k/kustomization.yaml").error;
+  };
+  for (const char* list : {"a.yaml, sub", "./a.yaml, sub/", "a.yaml, sub/b.yaml"})
+    CHECK(error_of(list).empty());
+  CHECK_THAT(error_of("a.yaml"), Catch::Contains("leaves out k/sub/b.yaml"));
+  for (const std::string entry : {"../other.yaml", "https://h.example/a.yaml", "absent.yaml"})
+    CHECK_THAT(error_of("a.yaml, sub, " + entry), Catch::Contains("it lists " + entry));
+}
+
+TEST_CASE("an error quotes no part of a JSON value", "[manifests]") {
+  const SiteValues site = SiteValues::parse(R"(A={"first": ["second", 12345]})").value();
+  CHECK(site.redact("first second 12345") == "*** *** ***");
+}
+
 TEST_CASE("variables are replaced in strings and keys, and a missing one is an error", "[manifests]") {
   CHECK(substituted(
             "{$(mk.site.NAME): [shop-$(mk.site.N), $(mk.site.N), $(mk.site.N|json), $(mk.site.QUOTED)]}") ==

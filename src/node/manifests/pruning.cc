@@ -45,6 +45,14 @@ std::string summary_of(const std::vector<std::string>& objects) {
   return fmt::format("{} and {} more", join(names, ", "), objects.size() - kNamedMax);
 }
 
+AdviceStep step_on(const char* pattern, const std::string& recorded) {
+  const RecordedObject object = RecordedObject::parse(recorded).value_or(RecordedObject());
+  const std::string kind =
+      to_lower(object.gvk.kind) + (object.gvk.group.empty() ? "" : "." + object.gvk.group);
+  AdviceStep step = AdviceStep::on_cluster(pattern, {kind, object.key.name});
+  return object.key.ns.empty() ? step : step.with("-n {}", {object.key.ns});
+}
+
 }  // namespace
 
 rt::Task<Result<bool>> is_safe_to_delete(client::Client& admin, api::Gvk gvk, api::Object object) {
@@ -72,15 +80,26 @@ Finding empty_file_finding(const std::string& subject, const std::string& path,
 }
 
 Finding lost_objects_finding(const std::string& subject, const std::vector<std::string>& kept) {
-  const RecordedObject first = RecordedObject::parse(kept.front()).value_or(RecordedObject());
-  const std::string kind = to_lower(first.gvk.kind) + (first.gvk.group.empty() ? "" : "." + first.gvk.group);
-  AdviceStep step = AdviceStep::on_cluster("mk kubectl delete {} {}", {kind, first.key.name});
-  if (!first.key.ns.empty()) step = step.with("-n {}", {first.key.ns});
   return {
       subject, "ManifestObjectsKept",
       "mk has kept what the file no longer has, because a deletion can take data along: " + summary_of(kept),
-      Advice::decision({std::move(step)},
+      Advice::decision({step_on("mk kubectl delete {} {}", kept.front())},
                        "only if you no longer need it and its data; otherwise put it back into a manifest")};
+}
+
+Finding hidden_file_finding(const std::string& subject, const std::vector<std::string>& kept) {
+  return {subject, "ManifestObjectsKept",
+          "mk no longer reads hidden directories, and has kept " + summary_of(kept),
+          Advice::next_step(step_on("mk kubectl get {} {}", kept.front()),
+                            "then move the file to a visible directory, or delete its objects")};
+}
+
+Finding live_changes_finding(const std::string& subject, const std::vector<std::string>& changed) {
+  return {subject, "ManifestObjectsKept",
+          "mk has kept live values that differ from the manifests in " + summary_of(changed),
+          Advice::next_step(step_on("mk kubectl get {} {} -o yaml", changed.front()),
+                            "then copy the live values into the manifest; any other change to the object's "
+                            "text overwrites them")};
 }
 
 }  // namespace mk::node

@@ -8,7 +8,7 @@
 #include "mk/base/finding.h"
 #include "mk/client/client.h"
 
-// Which of the objects that a file has lost are deleted, and the report of the others.
+// Which of the objects that a file has lost are deleted, and the reports of what mk keeps.
 namespace mk::node {
 
 // Whether the deletion of the object is known to take no namespace, claim or volume along. An object that
@@ -19,5 +19,8 @@ rt::Task<Result<bool>> is_safe_to_delete(client::Client& admin, api::Gvk gvk, ap
 Finding empty_file_finding(const std::string& subject, const std::string& path,
                            const std::vector<std::string>& kept);
 Finding lost_objects_finding(const std::string& subject, const std::vector<std::string>& kept);
+Finding hidden_file_finding(const std::string& subject, const std::vector<std::string>& kept);
+// `changed` is not empty.
+Finding live_changes_finding(const std::string& subject, const std::vector<std::string>& changed);
 
 }  // namespace mk::node

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "manifests/pruning.h"
+#include "mk/base/files.h"
 #include "mk/base/strings.h"
 #include "mk/rt/contain.h"
 
@@ -22,35 +23,17 @@ Stage stage_of(const api::Gvk& gvk) {
                                                                           : Stage::kOthers;
 }
 
-rt::Task<Result<void>> dry_run_file(Applier& applier, const ManifestFile& file) {
-  for (const Manifest& each : file.manifests) MK_CO_TRY(co_await applier.dry_run(each));
+rt::Task<Result<void>> dry_run_file(Applier& applier, const ManifestFile& file,
+                                    Applier::UnknownKinds unknown) {
+  for (const Manifest& each : file.manifests) MK_CO_TRY(co_await applier.dry_run(each, unknown));
   co_return ok();
 }
 
-// Two different forms of one object would replace each other at each start.
-rt::Task<FileErrors> find_contradictions(Applier& applier, const ManifestSet& set) {
-  FileErrors out;
-  std::map<std::string, std::pair<std::string, const api::Json*>> first;
-  for (const auto& [path, file] : set.files)
-    for (const Manifest& each : file.manifests) {
-      const RecordedObject object = co_await applier.recorded(each);
-      const auto& [other, content] = first.try_emplace(object.identity(), path, &each.object).first->second;
-      if (*content != each.object)
-        out.emplace(path, fmt::format("{} {}: {} has it too, with other content", each.gvk.kind,
-                                      each.key.str(), other));
-    }
-  co_return out;
-}
-
-Result<void> check_not_from_source(const ManifestFile& file, const Records& records) {
-  Declared declared;
-  for (const Manifest& each : file.manifests) declared.add(each);
-  for (auto at = records.lower_bound(std::string(kSourceKeyPrefix)); at != records.end(); ++at) {
-    if (!at->first.starts_with(kSourceKeyPrefix)) break;
-    for (const std::string& object : at->second.objects)
-      if (declared.has(object)) return Error(Reason::kInvalid, object + ": the source has it too");
-  }
-  return ok();
+std::string doubt_about(const std::string& object, const std::string& path) {
+  return fmt::format(
+      "{0}: it is not deleted while {1}, which may have it now, looks like a failed download; complete that "
+      "file and end it with a line break, or add a file {1}.skip",
+      object, path);
 }
 
 FileErrors redacted(FileErrors errors, const ManifestSet& set) {
@@ -75,8 +58,13 @@ std::string Reconciler::key_of(const std::string& path) const {
 
 void Reconciler::name_records(const ManifestSet& set, const Records& records) {
   paths_.clear();
-  for (const auto& [key, record] : records)
-    if (origin_.is_source() && key.starts_with(kSourceKeyPrefix)) paths_[key] = path_of_source_key(key);
+  for (const auto& [key, record] : records) {
+    if (origin_.is_source() != key.starts_with(kSourceKeyPrefix)) continue;
+    // Earlier releases applied the files of hidden directories.
+    const std::string path = path_of_key(key);
+    if (origin_.is_source() || path.starts_with('.') || path.find("/.") != std::string::npos)
+      paths_[key] = path;
+  }
   for (const auto& [path, file] : set.files) paths_[key_of(path)] = path;
 }
 
@@ -87,7 +75,6 @@ Result<void> Reconciler::check_history(const ManifestFile& file, const AppliedFi
     return Error(Reason::kInvalid, "the file had objects, and is no manifest now");
   if (origin_.is_source() && file.manifests.empty())
     return Error(Reason::kInvalid, "the file had objects, and is empty now; to delete them, remove the file");
-  if (origin_.is_source()) return ok();
   // The last object of such a file may have lost fields too.
   if (file.manifests.empty() || !file.ends_within_line) return ok();
   Declared present;
@@ -99,37 +86,112 @@ Result<void> Reconciler::check_history(const ManifestFile& file, const AppliedFi
   return ok();
 }
 
-rt::Task<FileErrors> Reconciler::check_set(const ManifestSet& set, const Records& records) {
-  Applier applier(admin_, set);
-  FileErrors out = co_await find_contradictions(applier, set);
+// The record of a removed file stays, so it counts only while the file exists.
+Result<void> Reconciler::check_ownership(const ManifestFile& file, const Records& records) const {
+  if (!origin_.yields_to_source && origin_.yields_to_folder.empty()) return ok();
+  Declared declared;
+  for (const Manifest& each : file.manifests) declared.add(each);
+  for (const auto& [key, record] : records) {
+    if (origin_.is_source() == key.starts_with(kSourceKeyPrefix)) continue;
+    for (const std::string& object : record.objects) {
+      if (!declared.has(object)) continue;
+      if (!origin_.is_source()) return Error(Reason::kInvalid, object + ": the source has it too");
+      if (const std::string path = origin_.yields_to_folder + "/" + path_of_key(key); file_exists(path))
+        return Error(Reason::kInvalid,
+                     fmt::format("{}: {} has it too; remove that file first", object, path));
+    }
+  }
+  return ok();
+}
+
+// An object that the set has lost may have moved to a file that is incomplete.
+FileErrors Reconciler::check_losses(const ManifestSet& set, const Records& records) const {
+  const auto is_doubtful = [&](const auto& each) {
+    const auto earlier = records.find(key_of(each.first));
+    const bool is_new = earlier == records.end() || earlier->second.objects.empty();
+    return each.second.may_be_failed_download ? origin_.is_source() : is_new && each.second.ends_within_line;
+  };
+  const auto doubtful = std::ranges::find_if(set.files, is_doubtful);
+  if (doubtful == set.files.end()) return {};
+  const Declared declared(set);
+  for (const auto& [key, record] : records) {
+    const auto file = set.files.find(path_of_key(key));
+    const bool is_pruned =
+        origin_.is_source() || (file != set.files.end() && !file->second.manifests.empty());
+    if (!is_pruned || origin_.is_source() != key.starts_with(kSourceKeyPrefix)) continue;
+    for (const std::string& object : record.objects)
+      if (!declared.has(object)) return {{doubtful->first, doubt_about(object, doubtful->first)}};
+  }
+  return {};
+}
+
+rt::Task<FileErrors> Reconciler::check_set(const ManifestSet& set, const Records& records, Ledger& ledger,
+                                           Applier::UnknownKinds unknown) {
+  Applier applier(admin_, set, ledger);
+  FileErrors out;
   if (origin_.is_source() && !set.has_objects()) out.emplace("", "it has no object");
   for (const auto& [path, file] : set.files) {
     Result<void> checked = file.error.empty() ? ok() : Error(Reason::kInvalid, file.error);
     if (const auto earlier = records.find(key_of(path)); checked.ok() && earlier != records.end())
       checked = check_history(file, earlier->second);
-    if (checked.ok() && origin_.yields_to_source) checked = check_not_from_source(file, records);
-    if (checked.ok()) checked = co_await rt::contain("manifests", path, dry_run_file(applier, file));
+    if (checked.ok()) checked = check_ownership(file, records);
+    if (checked.ok()) checked = co_await rt::contain("manifests", path, dry_run_file(applier, file, unknown));
     if (!checked.ok()) out.emplace(path, checked.error().message());
   }
   if (out.size() > 1) out.erase("");  // A file's error is the cause.
-  co_return out;
+  co_return out.empty() ? check_losses(set, records) : out;
 }
 
 rt::Task<FileErrors> Reconciler::check(const ManifestSet& set) {
   const auto records = co_await load_records(admin_);
   if (!records.ok()) co_return FileErrors{{"", records.error().message()}};
-  co_return redacted(co_await check_set(set, *records), set);
+  auto ledger = co_await Ledger::load(admin_);
+  if (!ledger.ok()) co_return FileErrors{{"", ledger.error().message()}};
+  co_return redacted(co_await check_set(set, *records, *ledger, Applier::UnknownKinds::kRefuse), set);
+}
+
+rt::Task<Result<std::vector<std::string>>> Reconciler::past_runs(const ManifestSet& set) {
+  MK_CO_ASSIGN(Ledger ledger, co_await Ledger::load(admin_));
+  MK_CO_ASSIGN(const Records records, co_await load_records(admin_));
+  std::set<std::string> in_force;
+  for (const auto& [key, record] : records) in_force.insert(record.objects.begin(), record.objects.end());
+  Applier applier(admin_, set, ledger);
+  std::vector<std::string> out;
+  for (const auto& [path, file] : set.files)
+    for (const Manifest& each : file.manifests) {
+      if (!each.runs_once || !ledger.has(each)) continue;
+      std::string object = (co_await applier.recorded(each)).str();
+      if (!in_force.contains(object) || !ledger.is_latest(each)) out.push_back(std::move(object));
+    }
+  co_return out;
+}
+
+// Enters what an earlier release has applied, and forgets the runs of a file that has been removed and is
+// back. They are not forgotten at the removal, because another server may still have the file.
+void Reconciler::update_ledger(const ManifestSet& set, const Records& records, Ledger& ledger) {
+  if (origin_.is_source()) return;
+  std::set<std::string> sums;
+  for (const auto& [key, record] : records) sums.insert(record.sum);
+  for (const auto& [path, file] : set.files)
+    for (const Manifest& each : file.manifests) {
+      if (sums.contains(file.sum)) ledger.add(each);
+      if (!each.runs_once) continue;
+      const RecordedObject object{each.gvk, each.key};
+      std::string& known_path = single_runs_.try_emplace(object.identity(), path).first->second;
+      if (std::exchange(known_path, path).empty()) ledger.forget(object);
+    }
+  for (auto& [object, path] : single_runs_)
+    if (!set.files.contains(path)) path.clear();
 }
 
 // An object that has moved leaves its former record, so that file cannot delete it.
-rt::Task<> Reconciler::claim_objects(const ManifestSet& set, Records& records) {
+rt::Task<> Reconciler::claim_objects(const ManifestSet& set, Records& records, Applier& applier) {
   const Declared declared(set);
   const auto is_declared = [&declared](const std::string& object) { return declared.has(object); };
   for (auto& [key, record] : records) {
-    std::erase_if(record.objects, is_declared);
+    if (std::erase_if(record.objects, is_declared) > 0) record.sum.clear();
     std::erase_if(record.kept, is_declared);
   }
-  Applier applier(admin_, set);
   for (const auto& [path, file] : set.files) {
     std::vector<std::string>& objects = records[key_of(path)].objects;
     for (const Manifest& each : file.manifests) objects.push_back((co_await applier.recorded(each)).str());
@@ -137,18 +199,34 @@ rt::Task<> Reconciler::claim_objects(const ManifestSet& set, Records& records) {
   }
 }
 
-rt::Task<FileErrors> Reconciler::apply_objects(const ManifestSet& set) {
-  Applier applier(admin_, set);
+rt::Task<FileErrors> Reconciler::apply_objects(const ManifestSet& set, Ledger& ledger) {
+  Applier applier(admin_, set, ledger);
+  changed_live_.clear();
   FileErrors out;
   for (const Stage stage : {Stage::kCarriers, Stage::kOthers, Stage::kWorkloads})
     for (const auto& [path, file] : set.files)
       for (const Manifest& each : file.manifests) {
         if (stage_of(each.gvk) != stage) continue;
         if (!origin_.may_write()) co_return FileErrors{{"", "another server has taken the lead"}};
+        if (ledger.has(each) && co_await applier.differs(each)) changed_live_.push_back(each);
         if (const auto applied = co_await applier.apply(each); !applied.ok())
           out.emplace(path, applied.error().message());
       }
+  if (const auto saved = co_await ledger.save(admin_); !saved.ok()) out.emplace("", saved.error().message());
+  co_await report_live_changes(applier);
   co_return out;
+}
+
+rt::Task<> Reconciler::report_live_changes(Applier& applier) {
+  const std::string key = "/live";  // No record has this key.
+  std::vector<std::string> objects;
+  for (Manifest& each : std::exchange(changed_live_, {})) {
+    if (!co_await applier.differs(each)) continue;
+    objects.push_back((co_await applier.recorded(each)).str());
+    changed_live_.push_back(std::move(each));
+  }
+  if (objects.empty()) co_return kept_.resolve(key);
+  kept_.report(key, live_changes_finding(origin_.is_source() ? "source" : "manifest directory", objects));
 }
 
 // Decides about an object that the set no longer has.
@@ -176,61 +254,70 @@ rt::Task<Result<Reconciler::Fate>> Reconciler::settle(Applier& applier, std::str
   co_return Fate::kSettled;
 }
 
-rt::Task<Result<void>> Reconciler::prune_file(Applier& applier, const Declared& declared,
-                                              std::string blank_file, AppliedFile& record) {
+rt::Task<Result<void>> Reconciler::prune_file(Applier& applier, Ledger& ledger, const Declared& declared,
+                                              std::string doubtful_file, AppliedFile& record) {
   std::vector<std::string> lost = record.kept;
   for (const std::string& each : record.objects)
     if (!declared.has(each)) lost.push_back(each);
   for (const std::string& object : lost) {
     const bool was_kept = std::ranges::count(record.kept, object) > 0;
-    if (!blank_file.empty() && was_kept) continue;
-    if (!blank_file.empty())
-      co_return Error(
-          Reason::kInvalid,
-          fmt::format("{}: it is not deleted while {}, which may have it now, is empty", object, blank_file));
+    if (!doubtful_file.empty() && was_kept) continue;
+    if (!doubtful_file.empty()) co_return Error(Reason::kInvalid, doubt_about(object, doubtful_file));
     auto fate = co_await settle(applier, object, Pruning::kWhatIsSafe);
     if (!fate.ok()) co_return std::move(fate).error().wrap(object);
     std::erase(record.objects, object);
     std::erase(record.kept, object);
     if (*fate == Fate::kKept) record.kept.push_back(object);
+    if (const auto parsed = RecordedObject::parse(object); parsed && !origin_.is_source())
+      ledger.forget(*parsed);
   }
   co_return ok();
 }
 
-rt::Task<FileErrors> Reconciler::prune(const ManifestSet& set, Records& records) {
-  Applier applier(admin_, set);
+rt::Task<FileErrors> Reconciler::prune(const ManifestSet& set, Records& records, Ledger& ledger) {
+  Applier applier(admin_, set, ledger);
   const Declared declared(set);
-  std::string blank_file;
+  std::string doubtful_file;
   for (const auto& [path, file] : set.files)
-    if (file.content == Content::kBlank && !origin_.is_source()) blank_file = path;
+    if (file.may_be_failed_download) doubtful_file = path;
   FileErrors out;
   for (const auto& [key, path] : paths_) {
     AppliedFile& record = records[key];
     // A failed download leaves a file without objects, so it is no evidence that the owner wants nothing.
-    if (!origin_.is_source() && set.files.at(path).manifests.empty()) {
+    if (!origin_.is_source() && (!set.files.contains(path) || set.files.at(path).manifests.empty())) {
       std::ranges::move(std::exchange(record.objects, {}), std::back_inserter(record.kept));
       continue;
     }
-    if (const auto pruned = co_await prune_file(applier, declared, blank_file, record); !pruned.ok())
+    if (const auto pruned = co_await prune_file(applier, ledger, declared, doubtful_file, record);
+        !pruned.ok())
       out.emplace(path, pruned.error().message());
   }
   co_return out;
 }
 
 rt::Task<FileErrors> Reconciler::reconcile(const ManifestSet& set) {
+  auto ledger = co_await Ledger::load(admin_);  // The records come second, so they cover its objects.
+  if (!ledger.ok()) co_return FileErrors{{"", ledger.error().message()}};
   const auto loaded = co_await load_records(admin_);
   if (!loaded.ok()) co_return FileErrors{{"", loaded.error().message()}};
   Records stored = *loaded, records = stored;
   name_records(set, records);
-  FileErrors errors = co_await check_set(set, records);
+  update_ledger(set, records, *ledger);
+  if (const auto saved = co_await ledger->save(admin_); !saved.ok())
+    co_return FileErrors{{"", saved.error().message()}};
+  FileErrors errors = co_await check_set(set, records, *ledger, Applier::UnknownKinds::kWait);
   if (errors.empty()) {
-    co_await claim_objects(set, records);
+    Applier applier(admin_, set, *ledger);
+    co_await claim_objects(set, records, applier);
     if (const auto saved = co_await save_records(admin_, stored, records); !saved.ok())
       co_return FileErrors{{"", saved.error().message()}};
     stored = records;
-    errors = co_await apply_objects(set);
+    errors = co_await apply_objects(set, *ledger);
   }
-  if (errors.empty()) errors = co_await prune(set, records);
+  if (errors.empty()) errors = co_await prune(set, records, *ledger);
+  ledger->trim(set, records);
+  if (const auto saved = co_await ledger->save(admin_); !saved.ok())
+    errors.emplace("", saved.error().message());
   errors = redacted(std::move(errors), set);
   for (const auto& [key, path] : paths_) records[key].error = errors.contains(path) ? errors[path] : "";
   report_kept(records);
@@ -240,12 +327,14 @@ rt::Task<FileErrors> Reconciler::reconcile(const ManifestSet& set) {
 }
 
 rt::Task<> Reconciler::review_kept() {
+  const ManifestSet none;
+  Ledger unused;
+  Applier applier(admin_, none, unused);
+  if (!changed_live_.empty()) co_await report_live_changes(applier);
   if (reported_.empty()) co_return;
   const auto stored = co_await load_records(admin_);
   if (!stored.ok()) co_return;
   Records records = *stored;
-  const ManifestSet none;
-  Applier applier(admin_, none);
   for (const std::string& key : reported_)
     for (const std::string& object : std::exchange(records[key].kept, {}))
       if ((co_await settle(applier, object, Pruning::kNothing)).value_or(Fate::kKept) == Fate::kKept)
@@ -261,8 +350,11 @@ void Reconciler::report_kept(const Records& records) {
     const AppliedFile& record = found->second;
     const std::string subject = "manifest " + path;
     const bool is_empty = record.objects.empty() && !origin_.is_source();
-    kept_.report(key, is_empty ? empty_file_finding(subject, origin_.folder + "/" + path, record.kept)
-                               : lost_objects_finding(subject, record.kept));
+    if (!may_belong_to_set(path) && !origin_.is_source())
+      kept_.report(key, hidden_file_finding(subject, record.kept));
+    else
+      kept_.report(key, is_empty ? empty_file_finding(subject, origin_.folder + "/" + path, record.kept)
+                                 : lost_objects_finding(subject, record.kept));
     reported.push_back(key);
   }
   for (const std::string& key : reported_)

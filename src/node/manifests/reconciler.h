@@ -23,6 +23,7 @@ class Reconciler {
     std::string folder = {};  // of a server's directory, in which the objects of a removed file stay
     bool yields_to_source = false;
     std::function<bool()> may_write = [] { return true; };
+    std::string yields_to_folder = {};  // the directory whose objects a source may not have
 
     // A revision of the source is known to be complete, so a removed file loses its objects.
     bool is_source() const { return folder.empty(); }
@@ -31,9 +32,12 @@ class Reconciler {
   // `admin` may do everything, and outlives the object. The sets outlive the tasks.
   Reconciler(client::Client& admin, Origin origin) : admin_(admin), origin_(std::move(origin)) {}
 
-  rt::Task<FileErrors> check(const ManifestSet& set);  // It changes nothing.
+  // Checks a set that is not in force yet. It changes nothing.
+  rt::Task<FileErrors> check(const ManifestSet& set);
+  // The objects of such a set that have run under an earlier one, and so will not run.
+  rt::Task<Result<std::vector<std::string>>> past_runs(const ManifestSet& set);
   rt::Task<FileErrors> reconcile(const ManifestSet& set);
-  // Ends the reports of kept objects that the owner has deleted.
+  // Ends the reports of kept objects that the owner has deleted or settled.
   rt::Task<> review_kept();
 
  private:
@@ -43,12 +47,17 @@ class Reconciler {
   std::string key_of(const std::string& path) const;
   Result<void> check_history(const ManifestFile& file, const AppliedFile& earlier) const;
   void name_records(const ManifestSet& set, const Records& records);
-  rt::Task<FileErrors> check_set(const ManifestSet& set, const Records& records);
-  rt::Task<> claim_objects(const ManifestSet& set, Records& records);
-  rt::Task<FileErrors> apply_objects(const ManifestSet& set);
-  rt::Task<FileErrors> prune(const ManifestSet& set, Records& records);
-  rt::Task<Result<void>> prune_file(Applier& applier, const Declared& declared, std::string blank_file,
-                                    AppliedFile& record);
+  Result<void> check_ownership(const ManifestFile& file, const Records& records) const;
+  FileErrors check_losses(const ManifestSet& set, const Records& records) const;
+  rt::Task<FileErrors> check_set(const ManifestSet& set, const Records& records, Ledger& ledger,
+                                 Applier::UnknownKinds unknown);
+  void update_ledger(const ManifestSet& set, const Records& records, Ledger& ledger);
+  rt::Task<> claim_objects(const ManifestSet& set, Records& records, Applier& applier);
+  rt::Task<FileErrors> apply_objects(const ManifestSet& set, Ledger& ledger);
+  rt::Task<FileErrors> prune(const ManifestSet& set, Records& records, Ledger& ledger);
+  rt::Task<Result<void>> prune_file(Applier& applier, Ledger& ledger, const Declared& declared,
+                                    std::string doubtful_file, AppliedFile& record);
+  rt::Task<> report_live_changes(Applier& applier);
   rt::Task<Result<Fate>> settle(Applier& applier, std::string object, Pruning pruning);
   void report_kept(const Records& records);
 
@@ -56,6 +65,9 @@ class Reconciler {
   const Origin origin_;
   std::map<std::string, std::string> paths_;  // of the last set's records, by their keys
   std::vector<std::string> reported_;         // the keys of the records that keep objects
+  std::vector<Manifest> changed_live_;        // those whose objects somebody has changed
+  // The objects of a directory that run once, with their files. The path is "" once the file is removed.
+  std::map<std::string, std::string> single_runs_;
   ProblemReporter kept_;
 };
 

@@ -60,8 +60,9 @@ std::string record_key(std::string_view path) {
   return out;
 }
 
-std::string path_of_source_key(std::string_view key) {
-  const std::string escaped = replace_all(std::string(key.substr(kSourceKeyPrefix.size())), "_", "%");
+std::string path_of_key(std::string_view key) {
+  if (key.starts_with(kSourceKeyPrefix)) key.remove_prefix(kSourceKeyPrefix.size());
+  const std::string escaped = replace_all(std::string(key), "_", "%");
   return url_decode(escaped, false).value_or(escaped);
 }
 
@@ -82,16 +83,20 @@ rt::Task<Result<void>> save_records(client::Client& admin, const Records& before
     if (file == (known == before.end() ? AppliedFile() : known->second)) continue;
     data[key] = file == AppliedFile() ? api::Json() : api::text(api::to_json(api::record::encode(file)));
   }
+  co_return co_await patch_own_data(admin, api::resources::kConfigMaps, std::move(data));
+}
+
+rt::Task<Result<void>> patch_own_data(client::Client& admin, api::Gvr resource, api::JsonObject data) {
   if (data.empty()) co_return ok();
   api::JsonObject patch{{"data", std::move(data)}};
-  auto written = co_await admin.patch(api::resources::kConfigMaps, records_key(), "",
-                                      client::PatchType::kMerge, patch, client::WriteOptions());
+  auto written = co_await admin.patch(resource, records_key(), "", client::PatchType::kMerge, patch,
+                                      client::WriteOptions());
   if (!written.ok() && written.error().is(Reason::kNotFound)) {
     patch["apiVersion"] = "v1";
-    patch["kind"] = "ConfigMap";
+    patch["kind"] = api::find_builtin(resource)->gvk().kind;
     patch["metadata"] = api::JsonObject{{"name", kManifestManager}};
-    written = co_await admin.create(api::resources::kConfigMaps, "kube-system",
-                                    api::Object(api::Json(std::move(patch))), client::WriteOptions());
+    written = co_await admin.create(resource, "kube-system", api::Object(api::Json(std::move(patch))),
+                                    client::WriteOptions());
   }
   if (written.ok()) co_return ok();
   co_return std::move(written).error().wrap("cannot record which manifests are applied");

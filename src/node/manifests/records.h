@@ -41,10 +41,12 @@ struct AppliedFile {
   std::vector<std::string> objects;  // An object is recorded before it is applied.
   std::vector<std::string> kept;     // those that the file has lost, and that mk has not deleted
   std::string error;
+  std::string sum;  // of a file that an earlier release has applied; the ledger replaces it
 
   static void fields(auto&& field) {
     field("objects", &AppliedFile::objects);
     field("kept", &AppliedFile::kept);
+    field("sum", &AppliedFile::sum);
     field("error", &AppliedFile::error);
   }
   bool operator==(const AppliedFile&) const = default;
@@ -55,8 +57,10 @@ using Records = std::map<std::string, AppliedFile>;
 std::string record_key(std::string_view path);
 // The keys of the source's files begin with this, and no other key does.
 inline constexpr std::string_view kSourceKeyPrefix = "_source.";
-std::string path_of_source_key(std::string_view key);
+std::string path_of_key(std::string_view key);
 
+// Merges `data` into the ConfigMap or the Secret kube-system/mk-manifests. A null removes its key.
+rt::Task<Result<void>> patch_own_data(client::Client& admin, api::Gvr resource, api::JsonObject data);
 rt::Task<Result<Records>> load_records(client::Client& admin);
 // Writes only what differs from `before`, because other servers write the records of their own files.
 rt::Task<Result<void>> save_records(client::Client& admin, const Records& before, const Records& after);

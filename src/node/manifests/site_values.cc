@@ -105,6 +105,19 @@ Result<void> Substitution::apply(api::Json& node) {
   return ok();
 }
 
+// An error may quote any part of a value that is used as JSON.
+void add_parts(const api::Json& node, std::vector<std::string>& out) {
+  if (node.is_array())
+    for (const api::Json& each : node.get_array()) add_parts(each, out);
+  if (node.is_object())
+    for (const auto& each : node.get_object()) {
+      out.emplace_back(each.key());
+      add_parts(each.value(), out);
+    }
+  if (node.is_string()) out.emplace_back(node.get_string());
+  if (node.is_number()) out.push_back(api::to_json(node));
+}
+
 }  // namespace
 
 Result<SiteValues> SiteValues::parse(std::string_view text) {
@@ -148,8 +161,12 @@ Result<void> SiteValues::substitute(api::Json& document) const {
 
 std::string SiteValues::redact(std::string text) const {
   constexpr std::size_t kShortestSecret = 4;
-  std::vector<std::string> secrets;
+  std::vector<std::string> parts, secrets;
   for (const auto& [name, value] : values) {
+    parts.push_back(value);
+    add_parts(api::parse_json(value, own_data()).value_or(api::Json()), parts);
+  }
+  for (const std::string& value : parts) {
     if (value.size() < kShortestSecret) continue;
     const std::string quoted = api::to_json(api::text(value));
     secrets.insert(secrets.end(), {value, quoted.substr(1, quoted.size() - 2)});

@@ -45,6 +45,12 @@ std::string without_numbers(std::string text) {
   return text;
 }
 
+std::string hold_text(const SourceState& state) {
+  if (state.held != state.current())
+    return fmt::format("to be held at {}, but still at {}", state.held, state.current());
+  return "held at " + state.held + (state.is_held_by_restore ? " since its restore" : "");
+}
+
 Advice look_at_source() {
   return Advice::next_step(AdviceStep::on_cluster("mk source list"),
                            "then correct the source or the site's values");
@@ -67,7 +73,8 @@ Finding not_ready_finding(const SourceState& state, const std::vector<std::strin
 SourceFollower::SourceFollower(Server server, SourceSettings settings)
     : server_(std::move(server)),
       settings_(std::move(settings)),
-      reconciler_(server_.admin, {.may_write = server_.is_leading}) {}
+      reconciler_(server_.admin,
+                  {.may_write = server_.is_leading, .yields_to_folder = server_.manifests_folder}) {}
 
 rt::Task<> SourceFollower::run() {
   std::vector<rt::Task<>> loops;
@@ -140,6 +147,14 @@ bool SourceFollower::has_stale_values(const SourceState& state, const SiteValues
 
 rt::Task<Result<void>> SourceFollower::lead(SourceState state, SiteValues values) {
   problems_.resolve("values");
+  // The owner may have restored the site to undo what the source's revision has done.
+  if (!state.revisions.empty() && state.cluster != server_.cluster) {
+    state.cluster = server_.cluster;
+    state.held = state.current();
+    state.is_held_by_restore = true;
+    state.of_next = {};
+    MK_CO_TRY(co_await save_state(server_.admin, state));
+  }
   // A newer revision may be the repair of the one in force, so that one's failure does not end the round.
   Result<void> outcome = ok();
   if (!state.revisions.empty()) outcome = co_await attempt(state, Revision{state.current()}, values);
@@ -149,26 +164,39 @@ rt::Task<Result<void>> SourceFollower::lead(SourceState state, SiteValues values
   co_return outcome;
 }
 
+// Returns why the offer is refused, or "". Neither whoever can replace the archive nor a server with outdated
+// settings may bring back an earlier revision or an earlier key.
+rt::Task<Result<std::string>> SourceFollower::admit_signature(SourceState& state, const Revision& offer) {
+  constexpr std::size_t kFormerSignersMax = 100;
+  const std::string signer = settings_.public_key.empty() ? "" : pki::sha256_hex(trim(settings_.public_key));
+  if (signer != state.signer && (signer.empty() || std::ranges::count(state.former_signers, signer) > 0))
+    co_return std::string(
+        "the leading server lacks the site's source-key-file; to give up that key, delete the Secret "
+        "kube-system/mk-source, which has the site's history and its hold");
+  if (signer == state.signer && offer.serial < state.serial)
+    co_return fmt::format("its serial is lower than {}, which the site has seen", state.serial);
+  if (signer == state.signer && offer.serial == state.serial) co_return std::string();
+  if (signer != state.signer && !state.signer.empty()) state.former_signers.push_back(state.signer);
+  if (state.former_signers.size() > kFormerSignersMax)
+    state.former_signers.erase(state.former_signers.begin());
+  state.signer = signer;
+  state.serial = offer.serial;
+  MK_CO_TRY(co_await save_state(server_.admin, state));
+  co_return std::string();
+}
+
 rt::Task<Result<void>> SourceFollower::follow_offer(SourceState& state, const SiteValues& values) {
-  Revision wanted{state.held};
-  if (state.held.empty()) {
-    if (!offer_) co_return ok();
-    if (!offer_->ok())
-      co_return co_await note(state, state.of_next, {Kind::kRefused, "", offer_->error().message()});
+  if (!offer_ && state.held.empty()) co_return ok();
+  Revision wanted;
+  std::string refusal = offer_ && !offer_->ok() ? offer_->error().message() : "";
+  if (offer_ && offer_->ok()) {  // A site that is held notes the serials too.
     wanted = **offer_;
-    // Whoever can replace a signed archive must not be able to bring back an earlier one.
-    const std::string signer = pki::sha256_hex(settings_.public_key);
-    if (state.signer == signer && wanted.serial < state.serial)
-      co_return co_await note(
-          state, state.of_next,
-          {Kind::kRefused, wanted.id,
-           fmt::format("its serial is lower than {}, which the site has seen", state.serial)});
-    if (state.signer != signer || wanted.serial > state.serial) {
-      state.signer = signer;
-      state.serial = wanted.serial;
-      MK_CO_TRY(co_await save_state(server_.admin, state));
-    }
+    MK_CO_ASSIGN(refusal, co_await admit_signature(state, wanted));
   }
+  if (!state.held.empty())
+    wanted = {state.held};
+  else if (!refusal.empty())
+    co_return co_await note(state, state.of_next, {Kind::kRefused, wanted.id, refusal});
   if (wanted.id != state.current()) co_return co_await attempt(state, std::move(wanted), values);
   next_ = {};
   co_return co_await note(state, state.of_next, {});
@@ -206,9 +234,9 @@ rt::Task<Result<Obstacle>> SourceFollower::prepare(const SourceState& state, con
     co_return Obstacle{
         Kind::kRefused, id,
         set.values.path + " on the leading server is missing, or is older than the values in force"};
+  if (id == state.current() && set.values.digest() == state.values) co_return Obstacle();
   if (const FileErrors errors = co_await reconciler_.check(set); !errors.empty())
     co_return Obstacle{Kind::kRefused, id, first_error(errors)};
-  if (id == state.current() && set.values.digest() == state.values) co_return Obstacle();
   const auto pulls = co_await pull_images_of(set, server_.admin, server_.clock, server_.kubelet_of);
   if (!pulls.ok())
     co_return Obstacle{Kind::kPulling, id, excerpt(set.values.redact(pulls.error().message())), true};
@@ -219,6 +247,14 @@ rt::Task<Result<Obstacle>> SourceFollower::prepare(const SourceState& state, con
   co_return Obstacle{is_open ? Kind::kNone : Kind::kWaiting};
 }
 
+rt::Task<Result<ManifestSet>> SourceFollower::read_set(const Revision& revision, const SiteValues& values) {
+  const auto read = [packed = revision.packed, values]() -> Result<ManifestSet> {
+    MK_ASSIGN(const SetFiles files, unpack_files(packed));
+    return read_manifest_set(files, values);
+  };
+  co_return co_await server_.pool.run(read);
+}
+
 // The state names a revision before its first object is written, so a restart completes it without the
 // source.
 rt::Task<Result<Obstacle>> SourceFollower::put_in_force(SourceState& state, Revision revision,
@@ -226,11 +262,7 @@ rt::Task<Result<Obstacle>> SourceFollower::put_in_force(SourceState& state, Revi
   if (revision.packed.empty()) {
     MK_CO_ASSIGN(revision, co_await load_revision(server_.admin, revision.id));
   }
-  const auto read = [packed = revision.packed, values]() -> Result<ManifestSet> {
-    MK_ASSIGN(const SetFiles files, unpack_files(packed));
-    return read_manifest_set(files, values);
-  };
-  MK_CO_ASSIGN(const ManifestSet set, co_await server_.pool.run(read));
+  MK_CO_ASSIGN(const ManifestSet set, co_await read_set(revision, values));
   MK_CO_ASSIGN(const Obstacle obstacle, co_await prepare(state, revision.id, set));
   if (obstacle.kind != Kind::kNone) co_return obstacle;
   if (!server_.is_leading()) co_return Error(Reason::kConflict, "another server has taken the lead");
@@ -240,7 +272,14 @@ rt::Task<Result<Obstacle>> SourceFollower::put_in_force(SourceState& state, Revi
     next.put_in_force({revision.id, rt::format_time(server_.clock.now()), revision.packed.size()});
     next.of_current = {Kind::kApplying, revision.id};
     next.of_next = {};
+    next.cluster = server_.cluster;
+    if (revision.id != state.current()) {
+      MK_CO_ASSIGN(next.past_runs, co_await reconciler_.past_runs(set));
+    }
     next.workloads = workloads_of(set);
+    for (const std::string& past : next.past_runs)
+      std::erase_if(next.workloads,
+                    [&past](const std::string& each) { return each.starts_with(past + " "); });
     next.other_files = set.other_files();
     next.values = values.digest();
     next.values_server = server_.id;
@@ -280,7 +319,7 @@ rt::Task<> SourceFollower::report(const SourceState& state) {
   if (state.held.empty())
     problems_.resolve("held");
   else
-    problems_.report("held", {"source", "RevisionHeld", "the site is held at revision " + state.held,
+    problems_.report("held", {"source", "RevisionHeld", "the site is " + hold_text(state),
                               Advice::decision({AdviceStep::on_cluster("mk source release")},
                                                "once the source has a good revision")});
   const rt::MonoTime now = server_.clock.mono();
@@ -302,7 +341,9 @@ rt::Task<Result<api::JsonObject>> SourceFollower::describe() {
                              is_applied,        obstacle_text(state.of_current),
                              state.other_files, co_await unready_workloads(server_.admin, state.workloads)};
   std::vector<std::string> notes;
-  if (!state.held.empty()) notes.push_back("held at " + state.held);
+  if (!state.held.empty()) notes.push_back(hold_text(state));
+  if (!state.past_runs.empty())
+    notes.push_back("not run again until its text changes: " + excerpt(join(state.past_runs, ", ")));
   if (state.of_next.kind != Kind::kNone) notes.push_back(obstacle_text(state.of_next));
   if (polling_.is_failing()) notes.emplace_back("the source cannot be polled");
   api::JsonObject out = standing.json();
@@ -321,7 +362,18 @@ rt::Task<Result<void>> SourceFollower::hold(std::string id) {
     co_return Error(
         Reason::kBadRequest,
         "that is not one of the revisions that the site has applied; `mk source list` shows them");
+  if (chosen->id != state.current()) {
+    const SiteValues values =
+        co_await server_.pool.run([path = server_.values_file] { return SiteValues::read(path); });
+    MK_CO_ASSIGN(const Revision revision, co_await load_revision(server_.admin, chosen->id));
+    MK_CO_ASSIGN(const ManifestSet set, co_await read_set(revision, values));
+    if (const FileErrors errors = co_await reconciler_.check(set); !errors.empty())
+      co_return Error(Reason::kBadRequest,
+                      fmt::format("nothing has changed, because revision {} is refused: {}", chosen->id,
+                                  first_error(errors)));
+  }
   state.held = chosen->id;
+  state.is_held_by_restore = false;
   state.of_next = {};
   MK_CO_TRY(co_await save_state(server_.admin, state));
   wake();

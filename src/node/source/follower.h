@@ -20,7 +20,7 @@ class SourceFollower {
     rt::Clock& clock;
     rt::BlockingPool& pool;
     client::Client& admin;
-    std::string id, values_file;
+    std::string id, cluster, values_file, manifests_folder;
     std::function<bool()> is_leading;
     KubeletOf kubelet_of;
   };
@@ -29,7 +29,8 @@ class SourceFollower {
 
   rt::Task<> run();  // until it is cancelled
   rt::Task<Result<api::JsonObject>> describe();
-  // `id` is the beginning of a stored revision's, or "" for the one in force.
+  // `id` is the beginning of a stored revision's, or "" for the one in force. A revision that the cluster
+  // would refuse is not held.
   rt::Task<Result<void>> hold(std::string id);
   rt::Task<Result<void>> release();
 
@@ -44,6 +45,8 @@ class SourceFollower {
   rt::Task<> poll();
   rt::Task<> follow();
   rt::Task<Result<void>> lead(SourceState state, SiteValues values);
+  rt::Task<Result<std::string>> admit_signature(SourceState& state, const Revision& offer);
+  rt::Task<Result<ManifestSet>> read_set(const Revision& revision, const SiteValues& values);
   rt::Task<Result<void>> follow_offer(SourceState& state, const SiteValues& values);
   rt::Task<Result<void>> attempt(SourceState& state, Revision revision, const SiteValues& values);
   rt::Task<Result<Obstacle>> prepare(const SourceState& state, const std::string& id, const ManifestSet& set);

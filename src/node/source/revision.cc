@@ -13,7 +13,7 @@ namespace mk::node {
 namespace {
 
 constexpr const char *kSumsFile = "sha256sums", *kSignatureFile = "sha256sums.sig";
-constexpr std::string_view kSerialLine = "# serial ";
+constexpr std::string_view kSerialLine = "# serial ", kFolderLine = "# folder ";
 
 Error bad_revision(std::string why) {
   return Error(Reason::kInvalid, std::move(why));
@@ -31,6 +31,7 @@ Result<SetFiles> files_of_archive(std::string_view archive, const std::string& f
   const auto wants = [&folder](std::string_view path) {
     if (!path.starts_with(folder) && !path.substr(path.find('/') + 1).starts_with(folder)) return false;
     const std::string_view name = path.substr(path.rfind('/') + 1);
+    if (name.empty()) return !path.ends_with(".md/") && may_belong_to_set(std::string(path) + "a.yaml");
     return may_belong_to_set(path) || name == kSumsFile || name == kSignatureFile;
   };
   MK_ASSIGN(const auto read,
@@ -41,23 +42,28 @@ Result<SetFiles> files_of_archive(std::string_view archive, const std::string& f
 
 }  // namespace
 
-Result<std::int64_t> verify_signature(const SetFiles& files, const std::string& public_key) {
+Result<std::int64_t> verify_signature(const SetFiles& files, const SourceSettings& settings) {
   constexpr std::size_t kPathColumn = 66;
   if (!files.contains(kSumsFile) || !files.contains(kSignatureFile))
     return bad_revision("it is not signed, because it lacks sha256sums or sha256sums.sig");
   const std::string& sums = files.at(kSumsFile);
-  if (!pki::is_signed(sums, files.at(kSignatureFile), public_key))
+  if (!pki::is_signed(sums, files.at(kSignatureFile), settings.public_key))
     return bad_revision("its sha256sums is not signed with the key of source-key-file");
   std::optional<std::int64_t> serial;
   SetFiles listed;
+  std::string_view folder;
   for (const std::string_view line : split(sums, '\n')) {
     if (line.starts_with(kSerialLine)) serial = parse_int(line.substr(kSerialLine.size()));
+    if (line.starts_with(kFolderLine)) folder = line.substr(kFolderLine.size());
     if (line.starts_with('#') || line.size() <= kPathColumn) continue;
     const std::string_view path =
         line.substr(kPathColumn + (line.substr(kPathColumn).starts_with("./") ? 2 : 0));
     if (may_belong_to_set(path)) listed.emplace(path, line.substr(0, kPathColumn - 2));
   }
   if (!serial) return bad_revision("its sha256sums lacks the line \"# serial NUMBER\"");
+  if (folder != settings.folder)
+    return bad_revision(fmt::format("it is signed for the folder \"{}\", and source-folder is \"{}\"",
+                                    excerpt(folder), settings.folder));
   for (const auto& [path, text] : files)
     if (may_belong_to_set(path) && listed[path] != pki::sha256_hex(text))
       return bad_revision(excerpt(path) + " does not have the checksum that sha256sums gives it");
@@ -71,10 +77,17 @@ Result<Revision> read_revision(std::string_view archive, const SourceSettings& s
   MK_ASSIGN(SetFiles files, files_of_archive(archive, settings.folder));
   Revision out;
   if (!settings.public_key.empty()) {
-    MK_ASSIGN(out.serial, verify_signature(files, settings.public_key));
+    MK_ASSIGN(out.serial, verify_signature(files, settings));
   }
-  std::erase_if(files, [](const auto& each) { return !may_belong_to_set(each.first); });
+  std::erase_if(
+      files, [](const auto& each) { return !may_belong_to_set(each.first) && !each.first.ends_with('/'); });
   erase_skipped(files);
+  for (const auto& [path, text] : files)
+    if (path.ends_with('/'))
+      return bad_revision(fmt::format(
+          "{0} is a link, a submodule or an empty directory, so manifests may be missing; replace it with "
+          "files, or add a file {0}.skip",
+          excerpt(path.substr(0, path.size() - 1))));
   if (files.empty())
     return bad_revision("it has no YAML or JSON file" +
                         (settings.folder.empty() ? "" : " in " + settings.folder));

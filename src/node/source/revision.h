@@ -20,8 +20,9 @@ struct Revision {
 // Takes the set out of an archive, and verifies its signature. kInvalid: the archive is no revision.
 // Blocking.
 Result<Revision> read_revision(std::string_view archive, const SourceSettings& settings);
-// Returns the serial of the files' sha256sums, which must list exactly the files of the set.
-Result<std::int64_t> verify_signature(const SetFiles& files, const std::string& public_key);
+// Returns the serial of the files' sha256sums, which must list exactly the files of the set, and name
+// its folder.
+Result<std::int64_t> verify_signature(const SetFiles& files, const SourceSettings& settings);
 
 std::string pack_files(const SetFiles& files);
 Result<SetFiles> unpack_files(std::string_view packed);

@@ -46,9 +46,13 @@ struct SourceState {
   Obstacle of_current = {}, of_next = {};
   std::string held = {};                                      // the revision that the owner has chosen
   std::vector<std::string> workloads = {}, other_files = {};  // of the revision in force
+  std::vector<std::string> past_runs = {};                    // its Jobs that ran under an earlier revision
+  std::string cluster = {};                                   // the store's id, which a restore changes
+  bool is_held_by_restore = false;
+  std::vector<std::string> former_signers = {};
   std::string values = {}, values_server = {};  // the digest of the values in force, and who had them
   std::int64_t values_time = 0;
-  std::string signer = {};  // the digest of the key that has signed `serial`
+  std::string signer = {};  // the digest of the key that has signed `serial`, or ""
   std::int64_t serial = 0;
   std::string resource_version = {};  // of the Secret; "": it does not exist
 
@@ -59,6 +63,10 @@ struct SourceState {
     field("held", &SourceState::held);
     field("workloads", &SourceState::workloads);
     field("otherFiles", &SourceState::other_files);
+    field("pastRuns", &SourceState::past_runs);
+    field("cluster", &SourceState::cluster);
+    field("heldByRestore", &SourceState::is_held_by_restore);
+    field("formerSigners", &SourceState::former_signers);
     field("values", &SourceState::values);
     field("valuesServer", &SourceState::values_server);
     field("valuesTime", &SourceState::values_time);

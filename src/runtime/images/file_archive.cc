@@ -92,13 +92,23 @@ Result<ArchiveFiles> read_archive_files(std::string_view archive, const ArchiveS
   if (is_uncompressed_tar(input.get())) return Error(Reason::kInvalid, "the archive must be compressed");
   TarReader tar;
   MK_TRY(tar.start(input.get(), "the archive"));
+  const Error too_much(Reason::kInvalid,
+                       fmt::format("the archive has more than {} files to read, or more than {} MiB of them",
+                                   selection.files_max, selection.bytes_max >> 20));
   ArchiveFiles out;
   std::optional<std::string> root;
   for (std::size_t bytes = 0;;) {
     MK_ASSIGN(const auto entry, tar.next());
     if (!entry) break;
-    if (entry->type == S_IFDIR) continue;
     const std::string path = entry->path.substr(entry->path.starts_with("./") ? 2 : 0);
+    for (auto at = path.find('/'); at != std::string::npos; at = path.find('/', at + 1))
+      out.files.erase(path.substr(0, at + 1));
+    if (entry->type == S_IFDIR || entry->type == S_IFLNK) {
+      const std::string folder = path.ends_with('/') ? path : path + "/";
+      if (!path.empty() && selection.wants(folder)) out.files.emplace(folder, "");
+      if (out.files.size() > selection.files_max) return too_much;
+    }
+    if (entry->type == S_IFDIR) continue;
     const std::string top = path.substr(0, path.find('/') + 1);
     root = root.value_or(top) == top ? top : "";
     if (!selection.wants(path)) continue;
@@ -108,10 +118,7 @@ Result<ArchiveFiles> read_archive_files(std::string_view archive, const ArchiveS
       return Error(Reason::kInvalid,
                    fmt::format("{} has more than {} MiB", excerpt(path), selection.file_bytes_max >> 20));
     bytes += static_cast<std::size_t>(entry->size) + path.size();
-    if (bytes > selection.bytes_max || out.files.size() == selection.files_max)
-      return Error(Reason::kInvalid,
-                   fmt::format("the archive has more than {} files to read, or more than {} MiB of them",
-                               selection.files_max, selection.bytes_max >> 20));
+    if (bytes > selection.bytes_max || out.files.size() >= selection.files_max) return too_much;
     MK_ASSIGN(out.files[path], content_of_entry(tar, static_cast<std::size_t>(entry->size)));
   }
   MK_TRY(tar.finish());

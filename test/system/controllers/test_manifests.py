@@ -62,7 +62,7 @@ class Manifests(unittest.TestCase):
         cluster.clock.hurry(lambda: not exists("removed"), 30, "the deletion")
         self.assertTrue(exists("moved"))
 
-    def test_a_checkout_is_checked_as_a_whole_and_applied_again_at_each_start(self):
+    def test_a_checkout_is_checked_as_a_whole_and_completed_at_each_start(self):
         cluster = Cluster(fixture.lab, "checkout", agent=False).with_clock()
         self.addCleanup(cluster.host.end)
         folder, values = pathlib.Path(cluster.data, "server", "manifests"), pathlib.Path(cluster.host.folder, "site.env")
@@ -97,7 +97,8 @@ class Manifests(unittest.TestCase):
         cluster.api.patch("merge", maps + "edited", {"data": {"a": "by hand"}})
         cluster.stop()
         cluster.start()
-        eventually(lambda: cluster.api.get(maps + "edited")["data"] == {"a": "Hunter Two"} and cluster.api.get(maps + "deleted"))
+        eventually(lambda: "applied, healthy" in line() and cluster.api.get(maps + "deleted"))
+        self.assertEqual(cluster.api.get(maps + "edited")["data"], {"a": "by hand"})
 
     def test_the_error_of_a_secret_quotes_none_of_its_data(self):
         cluster = Cluster(fixture.lab, "quiet", agent=False)
