@@ -54,6 +54,7 @@ struct ManifestFile {
 struct ManifestSet {
   std::map<std::string, ManifestFile> files;
   SiteValues values;
+  bool was_in_force = false;  // Its files then count as complete, even if it lacks later objects.
 
   std::vector<std::string> other_files() const;
   bool has_objects() const;

@@ -112,7 +112,7 @@ FileErrors Reconciler::check_losses(const ManifestSet& set, const Records& recor
     return each.second.may_be_failed_download ? origin_.is_source() : is_new && each.second.ends_within_line;
   };
   const auto doubtful = std::ranges::find_if(set.files, is_doubtful);
-  if (doubtful == set.files.end()) return {};
+  if (doubtful == set.files.end() || set.was_in_force) return {};
   const Declared declared(set);
   for (const auto& [key, record] : records) {
     const auto file = set.files.find(path_of_key(key));
@@ -133,7 +133,7 @@ rt::Task<FileErrors> Reconciler::check_set(const ManifestSet& set, const Records
   for (const auto& [path, file] : set.files) {
     Result<void> checked = file.error.empty() ? ok() : Error(Reason::kInvalid, file.error);
     if (const auto earlier = records.find(key_of(path)); checked.ok() && earlier != records.end())
-      checked = check_history(file, earlier->second);
+      checked = set.was_in_force ? ok() : check_history(file, earlier->second);
     if (checked.ok()) checked = check_ownership(file, records);
     if (checked.ok()) checked = co_await rt::contain("manifests", path, dry_run_file(applier, file, unknown));
     if (!checked.ok()) out.emplace(path, checked.error().message());
@@ -181,7 +181,7 @@ void Reconciler::update_ledger(const ManifestSet& set, const Records& records, L
       if (std::exchange(known_path, path).empty()) ledger.forget(object);
     }
   for (auto& [object, path] : single_runs_)
-    if (!set.files.contains(path)) path.clear();
+    if (!set.files.contains(path) && file_exists(origin_.folder)) path.clear();
 }
 
 // An object that has moved leaves its former record, so that file cannot delete it.
@@ -279,7 +279,7 @@ rt::Task<FileErrors> Reconciler::prune(const ManifestSet& set, Records& records,
   const Declared declared(set);
   std::string doubtful_file;
   for (const auto& [path, file] : set.files)
-    if (file.may_be_failed_download) doubtful_file = path;
+    if (file.may_be_failed_download && !origin_.is_source()) doubtful_file = path;
   FileErrors out;
   for (const auto& [key, path] : paths_) {
     AppliedFile& record = records[key];

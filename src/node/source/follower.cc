@@ -247,12 +247,15 @@ rt::Task<Result<Obstacle>> SourceFollower::prepare(const SourceState& state, con
   co_return Obstacle{is_open ? Kind::kNone : Kind::kWaiting};
 }
 
-rt::Task<Result<ManifestSet>> SourceFollower::read_set(const Revision& revision, const SiteValues& values) {
+rt::Task<Result<ManifestSet>> SourceFollower::read_set(const SourceState& state, const Revision& revision,
+                                                       const SiteValues& values) {
   const auto read = [packed = revision.packed, values]() -> Result<ManifestSet> {
     MK_ASSIGN(const SetFiles files, unpack_files(packed));
     return read_manifest_set(files, values);
   };
-  co_return co_await server_.pool.run(read);
+  MK_CO_ASSIGN(ManifestSet set, co_await server_.pool.run(read));
+  set.was_in_force = state.has(revision.id);
+  co_return set;
 }
 
 // The state names a revision before its first object is written, so a restart completes it without the
@@ -262,7 +265,7 @@ rt::Task<Result<Obstacle>> SourceFollower::put_in_force(SourceState& state, Revi
   if (revision.packed.empty()) {
     MK_CO_ASSIGN(revision, co_await load_revision(server_.admin, revision.id));
   }
-  MK_CO_ASSIGN(const ManifestSet set, co_await read_set(revision, values));
+  MK_CO_ASSIGN(const ManifestSet set, co_await read_set(state, revision, values));
   MK_CO_ASSIGN(const Obstacle obstacle, co_await prepare(state, revision.id, set));
   if (obstacle.kind != Kind::kNone) co_return obstacle;
   if (!server_.is_leading()) co_return Error(Reason::kConflict, "another server has taken the lead");
@@ -366,7 +369,7 @@ rt::Task<Result<void>> SourceFollower::hold(std::string id) {
     const SiteValues values =
         co_await server_.pool.run([path = server_.values_file] { return SiteValues::read(path); });
     MK_CO_ASSIGN(const Revision revision, co_await load_revision(server_.admin, chosen->id));
-    MK_CO_ASSIGN(const ManifestSet set, co_await read_set(revision, values));
+    MK_CO_ASSIGN(const ManifestSet set, co_await read_set(state, revision, values));
     if (const FileErrors errors = co_await reconciler_.check(set); !errors.empty())
       co_return Error(Reason::kBadRequest,
                       fmt::format("nothing has changed, because revision {} is refused: {}", chosen->id,

@@ -46,7 +46,8 @@ class SourceFollower {
   rt::Task<> follow();
   rt::Task<Result<void>> lead(SourceState state, SiteValues values);
   rt::Task<Result<std::string>> admit_signature(SourceState& state, const Revision& offer);
-  rt::Task<Result<ManifestSet>> read_set(const Revision& revision, const SiteValues& values);
+  rt::Task<Result<ManifestSet>> read_set(const SourceState& state, const Revision& revision,
+                                         const SiteValues& values);
   rt::Task<Result<void>> follow_offer(SourceState& state, const SiteValues& values);
   rt::Task<Result<void>> attempt(SourceState& state, Revision revision, const SiteValues& values);
   rt::Task<Result<Obstacle>> prepare(const SourceState& state, const std::string& id, const ManifestSet& set);

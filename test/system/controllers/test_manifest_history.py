@@ -162,8 +162,10 @@ class SourceHistory(unittest.TestCase):
                                              "schema": {"openAPIV3Schema": schema}}]}}
         rest = {"keep.yaml": [config("keep"), definition], "shelf.yaml": [shelf(1)], "s.yaml": [service("s")]}
         files = rest | {"app.yaml": [config("one"), config("two")]}
+        untidy = git.publish({"keep.yaml": "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: keep", "empty.yaml": ""})
+        wait_standing(site.start(), untidy)
         first = git.publish(files)
-        wait_standing(site.start(), first)
+        wait_standing(site, first)
         good = git.publish(files | {"app.yaml": [config("one"), config("two", "2") | {"immutable": True}]})
         wait_standing(site, good)
         self.assertIn("cannot take its change", shell(site, "mk source hold " + first, check=False).stderr)
@@ -185,6 +187,9 @@ class SourceHistory(unittest.TestCase):
             git.publish(bad, script)
             wait_standing(site, good, note)
             self.assertTrue(exists(site, MAPS + "two"), note)
+        shell(site, "mk source hold " + untidy)
+        wait_standing(site, untidy, "held at")
+        self.assertFalse(exists(site, MAPS + "two"))
 
     def test_a_signed_site_does_not_go_back_and_a_restored_one_is_held(self) -> None:
         site, git = self.start("signed")
