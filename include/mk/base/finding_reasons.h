@@ -276,13 +276,13 @@ inline constexpr FindingReasonRow kFindingReasons[] = {
      "a namespace has used its [share](bounds.md#the-share-of-a-namespace), and its newest objects are left "
      "out"},
     {"ManifestObjectsKept", Severity::kWarning,
-     "a file of the manifest directory is empty, or has lost an object that mk [does not "
-     "delete](workloads.md#manifests-in-a-folder)"},
+     "mk [keeps](workloads.md#manifests-in-a-folder) an object that the manifests have lost, or a live value "
+     "that differs from them"},
     {"RevisionNotApplied", Severity::kWarning,
      "a revision of the [source](../many-sites.md) is invalid, or its images cannot be pulled"},
     {"RevisionNotReady", Severity::kWarning,
      "the workloads of a new revision have not become ready within two minutes"},
-    {"RevisionHeld", Severity::kNote, "`mk source hold` keeps the site at one revision"},
+    {"RevisionHeld", Severity::kNote, "`mk source hold` or a restore keeps the site at one revision"},
     {"SiteValuesDiffer", Severity::kWarning, "a server has other values of the site than those in force"},
     {"FailingCondition", Severity::kWarning, "an object of another kind has a failing condition"},
     {"RepeatedWarning", Severity::kWarning, "a warning event keeps repeating"},
