@@ -20,6 +20,7 @@ PAGES = ROOT / "docs"
 
 # Each key has its place and its meaning.
 USER_KEYS = {
+    "manifests.mk.io/run-": ("finalizer of a Job or a Pod", "mk has not yet recorded that this text of a manifest has run"),
     "mk.io/adopted": ("HelmChart annotation", "k3s installed it, and [no Job runs](k3s.md#helmcharts) until it changes"),
     "mk.io/aliases": ("Service annotation", "up to 32 further DNS names in its namespace, separated by commas"),
     "mk.io/as-docker": ("pod annotation", "[settings of Docker](compose.md#the-annotation-mkioas-docker) that a pod cannot have"),

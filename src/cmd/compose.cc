@@ -44,7 +44,7 @@ struct ComposeFlags {
               "Compose profiles whose services run too; --profile does the same")
         .text("node", up.node, "node for a new project (default: this machine, or the only node)")
         .boolean("take-over", up.takes_over,
-                 "stop the project's containers in Docker or Podman on this machine")
+                 "stop the project's containers in Docker or Podman, and copy its volumes")
         .values("leave-behind", up.left_behind,
                 "something of Docker's that the project does without, as a refusal has named it")
         .boolean("build", up.builds, "build the images of services that also name one in a registry")

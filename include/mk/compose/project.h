@@ -78,8 +78,10 @@ struct Service {
 
   api::Object pod;  // a PodSpec with one container, which still lacks its image and its mounts
   api::docker::Options options;
-  Values secret_variables;  // for the Secret of variables_secret()
-  Values secret_files;      // for the Secret of files_secret(), to which `pod` refers by these keys
+  Values environment;              // all variables, also the secret ones
+  std::vector<std::string> words;  // of `entrypoint` and `command`
+  Values secret_variables;         // for the Secret of variables_secret()
+  Values secret_files;             // for the Secret of files_secret(), to which `pod` refers by these keys
 
   std::vector<Mount> mounts;
   std::set<Port> ports;

@@ -77,11 +77,8 @@ Result<void> carry_out(const Space& space, const Transfer& transfer) {
   return write_docker_record(space, transfer.claim, finished);
 }
 
-}  // namespace
-
-Result<void> arrive(const TakeoverInputs& inputs, const Takeover& takeover) {
+Result<void> retire_all(const TakeoverInputs& inputs, std::vector<const EngineContainer*> retired) {
   // Compose stops a service before those that it depends on.
-  std::vector<const EngineContainer*> retired = takeover.retired;
   std::ranges::sort(retired, std::greater(), [&inputs](const EngineContainer* each) {
     return std::ranges::find(inputs.project.services, each->service, &Service::name);
   });
@@ -90,6 +87,10 @@ Result<void> arrive(const TakeoverInputs& inputs, const Takeover& takeover) {
         fmt::format("stopping the container {} in {}", container->name, container->program));
     MK_TRY(retire(*container));
   }
+  return ok();
+}
+
+Result<void> move_data(const TakeoverInputs& inputs, const Takeover& takeover) {
   if (inputs.home.site.is_this_machine) MK_TRY(check_no_process_writes(inputs.project));
   for (const Claim& claim : inputs.claims)
     if (!claim.exists) MK_TRY(create_claim(inputs, claim));
@@ -97,6 +98,25 @@ Result<void> arrive(const TakeoverInputs& inputs, const Takeover& takeover) {
   for (const EngineContainer* container : takeover.arriving)
     MK_TRY(write_docker_record(inputs.space, std::string(kAnonymousClaim), record_of_run(*container)));
   return ok();
+}
+
+}  // namespace
+
+Result<void> arrive(const TakeoverInputs& inputs, const Takeover& planned) {
+  if (planned.retired.empty() && planned.transfers.empty()) return move_data(inputs, planned);
+  MK_TRY(retire_all(inputs, planned.retired));
+  // Programs save data when they stop, and a pull may have taken hours, so only a new plan is true.
+  MK_ASSIGN(const Engines engines, survey_engines());
+  const TakeoverInputs now{inputs.space,   inputs.project, inputs.home,      engines,
+                           inputs.options, inputs.claims,  inputs.is_running};
+  MK_ASSIGN(const Takeover takeover, plan_takeover(now));
+  for (const std::string& program : inputs.engines.programs)
+    if (engines.failures.contains(program)) return Error(Reason::kConflict, engines.failures.at(program));
+  if (!takeover.retired.empty())
+    return Error(Reason::kConflict,
+                 fmt::format("the container {} has been started meanwhile; repeat the command",
+                             takeover.retired.front()->name));
+  return move_data(now, takeover);
 }
 
 }  // namespace mk::compose

@@ -54,9 +54,16 @@ EngineContainer container_of(const std::string& program, const api::Json& json) 
                       label("com.docker.compose.project.working_dir"),
                       std::string(api::str(json, "Config.Image")),
                       std::string(api::str(json, "Image")),
-                      api::flag(json, "State.Running") || api::flag(json, "State.Paused"),
-                      api::str(json, "HostConfig.RestartPolicy.Name") == "always",
-                      std::string(api::str(json, "State.StartedAt"))};
+                      api::flag(json, "State.Running") || api::flag(json, "State.Paused")};
+  const std::string_view policy = api::str(json, "HostConfig.RestartPolicy.Name");
+  if (policy == "always") out.resting_policy = "unless-stopped";
+  // A stop counts as a failure if the program does not exit with 0.
+  if (policy == "on-failure" && (out.is_running || api::num(json, "State.ExitCode") != 0))
+    out.resting_policy = "no";
+  out.started = api::str(json, "State.StartedAt");
+  out.words = api::strings(json, "Args");
+  out.words.emplace(out.words.begin(), api::str(json, "Path"));
+  out.variables = api::strings(json, "Config.Env");
   // `docker compose run` leaves containers that are not the service's.
   if (label("com.docker.compose.oneoff") == "True") out.service.clear();
   for (const api::Json& mount : api::list(json, "Mounts")) {
@@ -153,9 +160,21 @@ Result<Engines> survey_engines() {
   return out;
 }
 
+Result<EngineImage> inspect_image(const std::string& program, const std::string& image) {
+  MK_ASSIGN(const std::string text, ask_engine({program, "image", "inspect", "--format={{json .}}", image}));
+  MK_ASSIGN(const api::Json json, api::parse_json(text, {kEngineOutput, ""}));
+  const bool is_of_compose = api::object(json, "Config.Labels").contains("com.docker.compose.project");
+  EngineImage out{
+      api::strings(json, "Config.Env"), {}, is_of_compose || api::list(json, "RepoDigests").empty()};
+  for (const auto& each : api::object(json, "Config.Volumes"))
+    out.volumes.insert(api::places::normal_path("/" + std::string(each.key())));
+  return out;
+}
+
 Result<void> retire(const EngineContainer& container) {
-  if (container.returns_at_boot) {
-    auto updated = ask_engine({container.program, "update", "--restart=unless-stopped", container.id});
+  if (!container.resting_policy.empty()) {
+    auto updated =
+        ask_engine({container.program, "update", "--restart=" + container.resting_policy, container.id});
     if (!updated.ok())
       return std::move(updated).error().wrap(
           fmt::format("the container {} would start again at the next boot, so remove it", container.name));
@@ -176,8 +195,14 @@ Result<std::string> provide_image(const Access& access, const Engines& engines, 
                              engines.failures.empty() ? "" : "; ",
                              engines.failures.empty() ? "" : engines.failures.begin()->second));
   const std::string& program = engines.programs.front();
-  if (may_pull && ask_engine({program, "pull", "--quiet", service.image}, std::chrono::hours(2)).ok())
-    return service.image;
+  if (may_pull) {
+    // A pull would replace the image that the owner has built under this name.
+    const auto present = inspect_image(program, service.image);
+    const auto pull = [&] {
+      return ask_engine({program, "pull", "--quiet", service.image}, std::chrono::hours(2));
+    };
+    if (present.ok() ? !present->is_built : pull().ok()) return service.image;
+  }
   // The name is mk's own, so that the image which Compose has built stays as it is.
   const std::string name = built_image_name(project, service), tagged = name + ":mk";
   access.say(fmt::format("{}: building with {}", service.name, program));

@@ -15,9 +15,11 @@ struct EngineContainer {
   std::string project, service, directory;  // from Compose's labels
   std::string image, image_id;
   bool is_running = false;
-  bool returns_at_boot = false;  // even after it was stopped
+  // The restart policy that it must get so as not to start at the next boot after a stop, or "".
+  std::string resting_policy = {};
   std::string started = {};
   std::vector<EngineMount> mounts = {};
+  std::vector<std::string> words = {}, variables = {};
 };
 
 struct EngineVolume {
@@ -33,6 +35,13 @@ struct Engines {
 };
 // This changes nothing.
 Result<Engines> survey_engines();
+
+struct EngineImage {
+  std::vector<std::string> variables;
+  std::set<std::string> volumes;
+  bool is_built = false;  // on this machine
+};
+Result<EngineImage> inspect_image(const std::string& program, const std::string& image);
 
 // Stops the container, and keeps it from starting at the next boot.
 Result<void> retire(const EngineContainer& container);

@@ -128,6 +128,26 @@ Result<std::vector<api::Object>> Space::service_objects() const {
   return out;
 }
 
+Result<void> Space::await_end_of_strays() const {
+  std::set<std::string, std::less<>> workloads;
+  for (const api::Gvr& resource : {api::resources::kDeployments, api::resources::kJobs}) {
+    MK_ASSIGN(const auto listed, list(resource, std::string(kServiceLabel)));
+    for (const api::Object& each : listed) workloads.emplace(each.name());
+  }
+  for (Pause pause;; pause()) {
+    MK_ASSIGN(const auto pods, list(api::resources::kPods, std::string(kServiceLabel)));
+    const auto left = std::ranges::find_if(pods, [&workloads](const api::Object& pod) {
+      return !workloads.contains(pod.label(kServiceLabel)) && !api::has_ended(pod);
+    });
+    if (left == pods.end()) return ok();
+    const std::chrono::seconds grace(
+        api::corev1::Pod(*left).spec().termination_grace_period_seconds().value_or(0));
+    if (pause.elapsed() > grace + std::chrono::minutes(1))
+      return Error(Reason::kTimeout,
+                   fmt::format("the pod {} does not end; run `mk doctor`", left->key().str()));
+  }
+}
+
 Result<void> Space::remove(const std::vector<api::Object>& objects) const {
   const auto remove_one = [this](const api::Object& object) {
     MK_ASSERT(is_ours(object));
@@ -137,25 +157,12 @@ Result<void> Space::remove(const std::vector<api::Object>& objects) const {
     return client::ignore_not_found(
         finish_call(access, access.client.remove(resource_of(object), object.key(), options)));
   };
-  std::set<std::string, std::less<>> stopped;
   for (const api::Object& each : objects) {
     if (!is_workload(each)) continue;
     MK_TRY(remove_one(each));
-    stopped.emplace(each.name());
     access.say(fmt::format("removing {}", title_of(each)));
   }
-  for (Pause pause; !stopped.empty(); pause()) {
-    MK_ASSIGN(const auto pods, list(api::resources::kPods, std::string(kServiceLabel)));
-    const auto left = std::ranges::find_if(pods, [&stopped](const api::Object& pod) {
-      return stopped.contains(pod.label(kServiceLabel)) && !api::has_ended(pod);
-    });
-    if (left == pods.end()) break;
-    const std::chrono::seconds grace(
-        api::corev1::Pod(*left).spec().termination_grace_period_seconds().value_or(0));
-    if (pause.elapsed() > grace + std::chrono::minutes(1))
-      return Error(Reason::kTimeout,
-                   fmt::format("the pod {} does not end; run `mk doctor`", left->key().str()));
-  }
+  MK_TRY(await_end_of_strays());
   for (const api::Object& each : objects)
     if (!is_workload(each)) MK_TRY(remove_one(each));
   return ok();

@@ -37,6 +37,9 @@ class Space {
   Result<void> remove(const std::vector<api::Object>& objects) const;
 
  private:
+  // Waits for the pods whose workloads are gone, also for those that an interrupted command has left.
+  Result<void> await_end_of_strays() const;
+
   const std::string label_;
 };
 

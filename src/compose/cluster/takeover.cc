@@ -36,7 +36,7 @@ bool is_anonymous_volume(const EngineMount& mount) {
 }
 
 bool is_live(const EngineContainer& container) {
-  return container.is_running || container.returns_at_boot;
+  return container.is_running || !container.resting_policy.empty();
 }
 
 // Podman adds the registry and the tag to a name.
@@ -51,6 +51,29 @@ bool is_same_place(const EngineMount& used, const Mount& wanted) {
   if (wanted.kind == Mount::Kind::kBind) return real_path(used.source) == real_path(wanted.source);
   // Compose mounts a secret or a config from its file.
   return wanted.kind == Mount::Kind::kFile && used.volume.empty();
+}
+
+// Returns the first setting in which the container differs from the service, or "". Compose may have had
+// variables of a shell, which sudo has dropped.
+std::string other_setting(const EngineContainer& container, const EngineImage& image,
+                          const Service& service) {
+  if (!service.build && !names_same_image(container.image, service.image))
+    return "the image " + container.image;
+  const auto& words = container.words;
+  if (std::mismatch(service.words.rbegin(), service.words.rend(), words.rbegin(), words.rend()).first !=
+      service.words.rend())
+    return "another command";
+  for (const auto& [name, value] : service.environment)
+    if (std::ranges::count(container.variables, fmt::format("{}={}", name, value)) == 0)
+      return "another value of " + name;
+  constexpr std::string_view kOfEngines[] = {"PATH", "HOME", "HOSTNAME", "TERM", "container"};
+  for (const std::string& each : container.variables) {
+    const std::string name = each.substr(0, each.find('='));
+    const bool is_given = name != each && std::ranges::count(image.variables, each) == 0 &&
+                          std::ranges::count(kOfEngines, name) == 0;
+    if (is_given && !service.environment.contains(name)) return "the variable " + name;
+  }
+  return "";
 }
 
 class TakeoverPlanner {
@@ -74,6 +97,12 @@ class TakeoverPlanner {
           fmt::format("the project's container {} runs in {}, or starts there at each boot. `mk compose up "
                       "--take-over` stops those containers and moves the project",
                       out_.retired.front()->name, out_.retired.front()->program));
+    const auto copy = std::ranges::find(out_.transfers, Transfer::Action::kCopy, &Transfer::action);
+    if (copy != out_.transfers.end() && !in_.options.takes_over)
+      return conflict(
+          fmt::format("Docker has data of the project in {}. --take-over copies it, and --leave-behind {} "
+                      "starts without it",
+                      copy->from, copy->name));
     MK_TRY(check_room());
     return std::move(out_);
   }
@@ -104,6 +133,9 @@ class TakeoverPlanner {
     if (is_here() && is_live(container)) out_.retired.push_back(&container);
     if (service == in_.project.services.end()) {
       if (!is_here() || !container.is_running) return ok();
+      if (container.service.empty())
+        return conflict(
+            fmt::format("`compose run` has started the container {}; let it end first", container.name));
       return refuse_unless_left(
           container.name,
           fmt::format("the container {} would be stopped, but the project has no such service; "
@@ -120,36 +152,67 @@ class TakeoverPlanner {
           "{} has the project's container {}, which only root can move; run the command with sudo",
           container.program, container.name));
     if (is_here()) out_.arriving.push_back(&container);
-    if (is_here() && seen == nullptr) MK_TRY(add_image(container, *service));
-    for (const EngineMount& mount : container.mounts) MK_TRY(add_mount(container, *service, mount));
+    if (is_left(container.name)) return ok();
+    MK_ASSIGN(const EngineImage image, inspect_image(container.program, container.image_id));
+    if (is_here()) MK_TRY(check_settings(container, image, *service));
+    if (is_here()) MK_TRY(add_image(container, *service));
+    for (const EngineMount& mount : container.mounts) MK_TRY(add_mount(container, image, *service, mount));
     return ok();
+  }
+
+  Result<void> check_settings(const EngineContainer& container, const EngineImage& image,
+                              const Service& service) const {
+    for (const EngineContainer& other : in_.engines.containers) {
+      const bool is_replica =
+          &other != &container && other.project == container.project && other.service == container.service;
+      if (is_replica && service.replicas <= 1 && !is_left(other.name))
+        return refuse_unless_left(
+            other.name, fmt::format("{}: the service has one container in the file, and {} is a second one",
+                                    service.place, other.name));
+    }
+    const std::string other = other_setting(container, image, service);
+    if (other.empty()) return ok();
+    return refuse_unless_left(service.name + ":settings",
+                              fmt::format("{}: unlike the file, the container {} has {}. Give the -f and the "
+                                          "variables that Compose had; sudo drops those of your shell",
+                                          service.place, container.name, other));
   }
 
   Result<void> add_image(const EngineContainer& container, const Service& service) {
     if (service.build || !names_same_image(container.image, service.image) ||
         service.image.find('@') != std::string::npos)
       return ok();
-    const std::vector<std::string> ids = in_.space.access.ids_of_image(container.image);
+    std::vector<std::string> ids = in_.space.access.ids_of_image(container.image);
+    for (const EngineContainer* model : out_.models)
+      if (model->image == container.image) ids.push_back(model->image_id);
     if (ids.empty()) out_.models.push_back(&container);
     const auto is_same = [&container](const std::string& id) { return id.ends_with(container.image_id); };
     if (ids.empty() || std::ranges::any_of(ids, is_same)) return ok();
     return refuse_unless_left(
-        service.image, fmt::format("{}: the container {} has run another {} than the node has, which may not "
-                                   "suit the data. Name the exact version in the file",
-                                   service.place, container.name, service.image));
+        service.image,
+        fmt::format("{}: the container {} has run another {} than the node would, which may not "
+                    "suit the data. Name the exact version in the file",
+                    service.place, container.name, service.image));
   }
 
   // Compose may have had other files or other variables, and so other mounts.
-  Result<void> add_mount(const EngineContainer& container, const Service& service, const EngineMount& mount) {
+  Result<void> add_mount(const EngineContainer& container, const EngineImage& image, const Service& service,
+                         const EngineMount& mount) {
     const std::string name = fmt::format("{}:{}", service.name, mount.target);
     const auto own = std::ranges::find(service.mounts, mount.target, &Mount::target);
-    const bool is_anonymous = own == service.mounts.end() || own->kind == Mount::Kind::kAnonymous;
+    const bool is_in_file = own != service.mounts.end();
+    const bool is_anonymous =
+        is_in_file ? own->kind == Mount::Kind::kAnonymous : image.volumes.contains(mount.target);
     if (is_anonymous && is_anonymous_volume(mount)) {
-      if (service.replicas > 1) return ok();
-      return add_transfer({mount.source, std::string(kAnonymousClaim), anonymous_path(service, mount.target)},
-                          name);
+      if (service.replicas <= 1)
+        return add_transfer({name, real_path(mount.source), std::string(kAnonymousClaim),
+                             anonymous_path(service, mount.target)});
+      if (names_in(mount.source).empty()) return ok();
+      return refuse_unless_left(
+          name, fmt::format("{}: replicas keep nothing in {}, and the container {} has files there",
+                            service.place, mount.target, container.name));
     }
-    if (!is_here() || (!is_anonymous && is_same_place(mount, *own))) return ok();
+    if (!is_here() || (is_in_file && is_same_place(mount, *own))) return ok();
     return refuse_unless_left(
         name, fmt::format(
                   "{}: the container {} has {} at {}, and the file has something else there. Give the -f and "
@@ -170,16 +233,19 @@ class TakeoverPlanner {
                       container.project)));
     if (!is_live(container)) return ok();
     for (const EngineMount& used : container.mounts) {
-      const auto is_its_volume = [&used](const Claim& claim) {
-        const bool is_shared = claim.directory.empty() ? !claim.exists && claim.volume == used.volume
-                                                       : claim.directory == real_path(used.source);
-        return !claim.volume.empty() && is_shared;
+      const std::string source = real_path(used.source);
+      const auto is_its_volume = [&](const Claim& claim) {
+        if (!claim.directory.empty()) return !claim.volume.empty() && claim.directory == source;
+        const auto volume = in_.engines.volumes.find(claim.volume);
+        if (claim.exists || volume == in_.engines.volumes.end()) return false;
+        return claim.volume == used.volume || lies_within(source, real_path(volume->second.directory));
       };
       const auto is_its_twin = [&](const Service& service) { return is_twin(container, used, service); };
-      if (std::ranges::any_of(in_.claims, is_its_volume) ||
-          std::ranges::any_of(in_.project.services, is_its_twin))
-        return conflict(fmt::format("the container {} in {} uses {} too; stop and remove it first",
-                                    container.name, container.program, used.source));
+      const std::string why = fmt::format("the container {} in {} uses {} too; stop and remove it first",
+                                          container.name, container.program, used.source);
+      if (std::ranges::any_of(in_.claims, is_its_volume)) return conflict(why);
+      if (std::ranges::any_of(in_.project.services, is_its_twin))
+        MK_TRY(refuse_unless_left(container.name, why));
     }
     return ok();
   }
@@ -190,7 +256,7 @@ class TakeoverPlanner {
         api::places::is_system_path(own->source))
       return false;
     const bool is_same_program =
-        container.service == service.name || names_same_image(container.image, service.image);
+        service.build ? container.service == service.name : names_same_image(container.image, service.image);
     return is_same_place(used, *own) && (is_same_program || lies_within(own->source, in_.project.directory));
   }
 
@@ -228,7 +294,7 @@ class TakeoverPlanner {
           fmt::format("{}: Docker mounts the volume {} from elsewhere, so mk cannot copy it. {}", claim.place,
                       claim.volume, own_claim));
     if (!claim.exists) MK_TRY(check_not_copied_elsewhere(claim));
-    return add_transfer({volume->directory, claim.name, ""}, claim.volume);
+    return add_transfer({claim.volume, real_path(volume->directory), claim.name, ""});
   }
 
   Result<void> check_not_copied_elsewhere(const Claim& claim) const {
@@ -249,34 +315,40 @@ class TakeoverPlanner {
     if (volume == in_.home.volumes.end()) return true;
     if (volume->second.directory.empty()) return !volume->second.is_bound;
     const std::string target = path_from(volume->second.directory, transfer.sub_path);
-    if (record == nullptr) return !file_exists(target) && !volume->second.has_lost_data;
-    return record->is_copying &&
-           std::ranges::all_of(names_in(target), [](const auto& name) { return name == ".mk-filling"; });
+    if (record == nullptr || !record->is_copying)
+      return !file_exists(target) && !volume->second.has_lost_data;
+    return std::ranges::all_of(names_in(target), [](const auto& name) { return name == ".mk-filling"; });
   }
 
-  Result<void> add_transfer(Transfer transfer, const std::string& name) {
+  // The claim of the anonymous volumes also has those of other services.
+  std::string way_to_vacate(const Transfer& transfer) const {
+    const std::string& directory = in_.home.volumes.at(transfer.claim).directory;
+    if (!transfer.sub_path.empty() && !directory.empty())
+      return fmt::format("`mv {0} {0}.old`", path_from(directory, transfer.sub_path));
+    return fmt::format("`kubectl -n {} delete pvc {}`, which moves mk's data to the trash", in_.space.name,
+                       transfer.claim);
+  }
+
+  Result<void> add_transfer(Transfer transfer) {
     const DockerRecord* record = find_record(transfer.claim, transfer.sub_path);
-    // A walk through a large volume is slow, and Docker has had no chance to change it.
-    if (record != nullptr && !record->is_copying && in_.is_running && out_.arriving.empty()) return ok();
     if (!can_read_docker()) {
       if (in_.is_running && in_.home.volumes.contains(transfer.claim)) return ok();
-      return refuse_unless_left(name, fmt::format("Docker has data of the project in {}. Only root on the "
-                                                  "node can copy it, so run the command there with sudo",
-                                                  transfer.from));
+      return refuse_unless_left(transfer.name,
+                                fmt::format("Docker has data of the project in {}. Only root on the "
+                                            "node can copy it, so run the command there with sudo",
+                                            transfer.from));
     }
     const bool is_unchanged = record != nullptr && record->state == state_of_tree(transfer.from);
-    const bool is_settled = is_unchanged && !record->is_copying;
-    if (is_settled && out_.retired.empty()) return ok();
-    if (record == nullptr && out_.retired.empty() && names_in(transfer.from).empty()) return ok();
-    if (is_settled || is_left(name)) transfer.action = Transfer::Action::kLeave;
+    if (is_unchanged && !record->is_copying) return ok();
+    if (record == nullptr && names_in(transfer.from).empty()) return ok();
+    if (is_left(transfer.name)) transfer.action = Transfer::Action::kLeave;
     if (!is_unchanged && !is_vacant(transfer, record))
       MK_TRY(refuse_unless_left(
-          name,
+          transfer.name,
           fmt::format(
               "Docker has data in {} that the claim {} lacks, and mk does not choose between the two. To use "
-              "Docker's, run `mk compose down` and `kubectl -n {} delete pvc {}`, which moves mk's data to "
-              "the trash",
-              transfer.from, transfer.claim, in_.space.name, transfer.claim)));
+              "Docker's, run `mk compose down` and {}",
+              transfer.from, transfer.claim, way_to_vacate(transfer))));
     out_.transfers.push_back(std::move(transfer));
     return ok();
   }

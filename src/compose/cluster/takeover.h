@@ -10,6 +10,7 @@ namespace mk::compose {
 struct Transfer {
   enum class Action : std::uint8_t { kCopy, kLeave };
 
+  std::string name;  // for --leave-behind
   std::string from;  // the directory of a Docker volume
   std::string claim, sub_path;
   Action action = Action::kCopy;

@@ -215,7 +215,8 @@ Result<void> bring_up(const Access& access, Project project, const UpOptions& op
   MK_TRY(check_claims(space, claims));
   const bool is_running = std::ranges::any_of(
       present, [&space](const api::Object& each) { return is_workload(each) && space.is_ours(each); });
-  const TakeoverInputs inputs{space, project, home, engines, options, claims, is_running};
+  const Project as_written = project;  // The images get digests below.
+  const TakeoverInputs inputs{space, as_written, home, engines, options, claims, is_running};
   MK_ASSIGN(const Takeover takeover, plan_takeover(inputs));
   MK_TRY(space.apply(manifests.space, Space::Effect::kStored));
   MK_TRY(validate(space, manifests));

@@ -75,6 +75,8 @@ void read_commands(const ServiceKeys& keys) {
       keys.read.refuse(entrypoint, "an empty `entrypoint` needs a `command`; add the image's own");
     first = std::exchange(rest, {});
   }
+  for (const Words* words : {&first, &rest})
+    for (const auto& word : *words) keys.service.words.push_back(word.text);
   set_words(keys, first, keys.container.command());
   set_words(keys, rest, keys.container.args());
 }
@@ -115,6 +117,7 @@ void read_environment(const ServiceKeys& keys) {
   // A variable that has no value in `environment` loses that of a file.
   for (const Node& entry : entries) all.erase(entry.key);
   all.merge(own);
+  service.environment = all;
   for (const auto& [name, value] : all) {
     if (plain.contains(name)) {
       const auto variable = container.env().append();

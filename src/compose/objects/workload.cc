@@ -178,6 +178,13 @@ api::Object deployment_of(const Project& project, const Service& service, corev1
   // The old pod ends first, so two copies never share a volume or a port.
   out.spec().strategy().type().set_text("Recreate");
   out.spec().template_().set(pod);
+  // The successor of a deleted or evicted pod waits too.
+  if (service.replicas == 1) {
+    const auto affinity = out.spec().template_().spec().affinity().pod_anti_affinity();
+    const auto term = affinity.required_during_scheduling_ignored_during_execution().append();
+    term.label_selector().match_labels()[kServiceLabel].set(object_name(service.name));
+    term.topology_key().set("kubernetes.io/hostname");
+  }
   return out.finish();
 }
 

@@ -39,7 +39,8 @@ Result<void> turn_into_devices(corev1::Pod pod, corev1::Container container, con
   for (const auto& [path, permissions] : options.devices) {
     const Mount* mount = find_mount_at(config, path);
     const auto source = volume_mounted_at(pod, container, path).host_path();
-    if (mount == nullptr || !source || !api::places::normal_path(mount->host_path).starts_with("/dev/"))
+    const std::string device = mount == nullptr ? "" : api::places::normal_path(mount->host_path);
+    if (!source || !device.starts_with("/dev/") || api::places::lies_within(device, "/dev/shm"))
       return refuse_option(fmt::format("{} is no hostPath below /dev", path));
     config.devices.push_back({mount->host_path, path, mount->read_only ? "r" : permissions});
     config.mounts.erase(config.mounts.begin() + (mount - config.mounts.data()));
@@ -117,8 +118,9 @@ api::Object with_image_volumes(const api::Object& pod, std::string_view containe
       const auto mount = editor.volume_mounts().append();
       mount.name().set(base.name());
       mount.mount_path().set(path);
+      if (base.read_only()) mount.read_only().set(true);
       mount.sub_path().set(fmt::format("{}/{}", base.sub_path(), docker::image_volume_name(path)));
-      options.filled.push_back(path);
+      if (!base.read_only()) options.filled.push_back(path);
     }
   });
   return draft.finish();

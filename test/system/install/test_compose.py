@@ -264,7 +264,7 @@ class Move(ComposeCase):
         self.compose(cluster, "up --take-over --leave-behind db:/extra --leave-behind shop-tool-1")
         policy = engine.run("docker inspect -f '{{.HostConfig.RestartPolicy.Name}}' shop-db-1").stdout
         self.assertEqual(policy, "unless-stopped\n")
-        self.compose(cluster, "up --profile tools")
+        self.compose(cluster, "up --take-over --profile tools")
         self.assertEqual(self.inside(cluster, "db", "cat /data/file"), "one\n")
         self.assertEqual(self.inside(cluster, "tool", "cat /state/file"), "one\n")
 
@@ -274,7 +274,8 @@ class Move(ComposeCase):
         docker("docker start shop-db-1; docker exec shop-db-1 sh -c 'echo two > /data/file'; docker-compose --profile tools down")
         self.assertIn("`kubectl -n shop delete pvc data`", self.refused(cluster, "up"))
         shell(cluster, "kubectl -n shop delete pvc data")
-        self.compose(cluster, "up")
+        self.assertIn("--take-over copies it", self.refused(cluster, "up"))
+        self.compose(cluster, "up --take-over")
         self.assertEqual(self.inside(cluster, "db", "cat /data/file"), "two\n")
 
         docker(f"docker volume create -o type=none -o o=bind -o device={self.home}/real elsewhere")
@@ -282,6 +283,50 @@ class Move(ComposeCase):
         self.assertIn("mounts the volume elsewhere from elsewhere", self.refused(cluster, "up"))
         engine.install("docker", ["env", "false"])
         self.assertIn("--leave-behind docker", self.refusal(cluster, f"cd {self.home}; DOCKER_HOST=x mk compose up -p new"))
+
+    def test_the_pods_continue_exactly_where_the_containers_have_stopped(self):
+        cluster = self.site(None)
+        engine = Engine(cluster)
+        self.project(cluster, {"more.yaml": "services: {db: {volumes: [/extra]}}", "compose.yaml": """
+            services:
+              db:
+                image: ${IMAGE:-APP_IMAGE}
+                restart: on-failure
+                network_mode: none
+                environment: {P: '${P:-default}', Q: }
+                command: [sh, -c, 'trap "cat /tmp/memory >> /data/dump; exit 1" TERM; sleep 9999 & wait', '${WORD:-}']
+                volumes: [data:/data, ../media:/media]
+            volumes: {data: }
+            """})
+
+        def docker(script):
+            return engine.run(f"cd {self.home}; {script}").stdout
+
+        docker(f"""docker run --network none --name newer {APP} touch /newer; docker commit newer newer; docker rm newer
+            docker run -d --network none -l com.docker.compose.service=db -v $PWD/../media:/media newer serve""")
+        for script, message in (("IMAGE=newer docker-compose create", "has the image newer"),
+                                ("P=secret docker-compose create", "has another value of P"),
+                                ("Q=secret docker-compose create", "has the variable Q"),
+                                ("WORD=secret docker-compose create", "has another command"),
+                                ("docker-compose -f compose.yaml -f more.yaml create", "--leave-behind db:/extra"),
+                                ("docker-compose create --scale db=2", "is a second one")):
+            docker(script)
+            said = self.refused(cluster, "up --take-over")
+            self.assertIn(message, said)
+            self.assertNotIn("secret", said)
+            docker("docker-compose down -v")
+
+        remember = "docker-compose up -d; docker exec shop-db-1 sh -c 'echo {} > /tmp/memory'"
+        docker(remember.format("one"))
+        self.compose(cluster, "up --take-over")
+        self.assertEqual(self.inside(cluster, "db", "cat /data/dump"), "one\n")
+        self.assertEqual(docker("docker inspect -f '{{.HostConfig.RestartPolicy.Name}}' shop-db-1"), "no\n")
+        docker(remember.format("two"))
+        self.assertIn("that the claim data lacks", self.refused(cluster, "up --take-over"))
+        docker("docker-compose down")
+        self.assertIn("that the claim data lacks", self.refused(cluster, "up"))
+        docker(f"docker tag newer {APP}; docker-compose create")
+        self.assertIn(f"has run another {APP}", self.refused(cluster, "up --leave-behind shop_data"))
 
     def test_a_volume_of_podman_is_copied_with_all_its_attributes(self):
         cluster = self.with_app(self.site(None))
@@ -293,7 +338,7 @@ class Move(ComposeCase):
         fill_with_odd_files(source)
         self.project(cluster, {"compose.yaml": "{services: {a: {image: APP_IMAGE, volumes: [data:/seeded]}}, volumes: {data: }}"})
         before = tree(source)
-        self.compose(cluster, "up")
+        self.compose(cluster, "up --take-over")
         self.assertEqual(tree(source), before)
         copied = tree(self.path(cluster, "data", "shop"))
         self.assertEqual(copied.pop(b".")[:3], before.pop(b".")[:3])
@@ -338,6 +383,23 @@ class Updates(ComposeCase):
         self.assertEqual(left, "")
         self.compose(cluster, "up")
         self.assertEqual(self.inside(cluster, "store", "cat /data/runs"), "ran\n" * 3)
+
+    def test_a_pod_that_ends_slowly_never_shares_its_volume_with_its_successor(self):
+        cluster = self.with_app(self.site(None))
+        self.project(cluster, {"compose.yaml": """
+            services:
+              db:
+                image: APP_IMAGE
+                restart: always
+                command: [sh, -c, 'trap "sleep 2; echo end >> /d/log; exit" TERM; echo start >> /d/log; sleep 9999 & wait']
+                volumes: [./d:/d]
+            """})
+        for script in ("true", "kubectl -n shop delete pods --all --wait=false", "kubectl -n shop delete deployment db"):
+            shell(cluster, script)
+            self.compose(cluster, "up")
+        shell(cluster, "kubectl -n shop delete deployment db")
+        self.compose(cluster, "down")
+        self.assertEqual((self.home / "d/log").read_text(), "start\nend\n" * 3)
 
     def test_a_moved_tag_updates_a_service_only_on_request(self):
         cluster = self.machine({})
@@ -438,3 +500,14 @@ class Elsewhere(ComposeCase):
         for name in cases:
             eventually(lambda name=name: cluster.pod(space, name)["status"]["containerStatuses"][0]["state"]["waiting"]["reason"]
                        == "CreateContainerConfigError")
+
+        shared = pathlib.Path(cluster.host.folder, "shared")
+        (shared / "sub/state").mkdir(parents=True)
+        pod = fixture.pod("reader", spec={"volumes": [{"name": "v", "hostPath": {"path": str(shared)}}]},
+                          volumeMounts=[{"name": "v", "mountPath": "/.image-volumes", "subPath": "sub", "readOnly": True}])
+        pod["metadata"]["annotations"] = {"mk.io/as-docker": "{}"}
+        pod["spec"]["containers"][0] |= {"image": APP, "imagePullPolicy": "Never"}
+        cluster.api.create(f"/api/v1/namespaces/{space}/pods", pod)
+        said = eventually(lambda: cluster.exec(space, "reader", "sh", "-c", "touch /state/new 2>&1; true").stdout)
+        self.assertIn("Read-only file system", said)
+        self.assertEqual(list((shared / "sub/state").iterdir()), [])
