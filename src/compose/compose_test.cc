@@ -41,7 +41,7 @@ struct Shop {
 
   // "TARGET=CLAIM/PATH" for each mount of a claim, and "TARGET=host" or "TARGET=copy" for the others.
   std::string places(const std::string& volumes) const {
-    const std::string text = with_keys("restart: always\n    volumes: " + volumes);
+    std::string text = with_keys("restart: always\n    volumes: " + volumes);
     if (!text.starts_with("---")) return text;
     const api::Object workload(api::parse_yaml_documents(text)->back());
     const auto pod = api::appsv1::Deployment(workload).spec().template_().spec();

@@ -91,6 +91,7 @@ class MountReader {
 
   std::vector<Mount> take() {
     std::vector<Mount> out;
+    out.reserve(mounts_.size());
     for (auto& [target, mount] : mounts_) out.push_back(std::move(mount));
     return out;
   }

@@ -75,8 +75,8 @@ Result<Setting> find_setting(const Sources& sources) {
   Setting out;
   out.variables = sources.environment;
   out.variables.emplace("PWD", here);  // A shell sets it, and sudo drops it.
-  std::vector<std::string> env_files;
-  for (const std::string& name : sources.env_files) env_files.push_back(path_from(here, name));
+  std::vector<std::string> env_files = sources.env_files;
+  for (std::string& name : env_files) name = path_from(here, name);
   MK_TRY(add_variables(sources, env_files, out));
   for (const std::string& name : sources.files) out.files.push_back(path_from(here, name));
   const std::string first_directory = out.files.empty() ? here : parent_of(out.files.front());

@@ -106,10 +106,7 @@ class StoragePlanner {
   bool is_local(const Mount& mount) const {
     return mount.is_relative || lies_within(mount.source, project_.directory);
   }
-  const Claim& use(const Claim& claim) {
-    used_.insert(claim.name);
-    return claim;
-  }
+  const std::string& use(const Claim& claim) { return *used_.insert(claim.name).first; }
 
   // The path as claims record it, so that another checkout of the project finds the same claim.
   std::string source_of(const Mount& mount, const std::string& path) const {
@@ -150,7 +147,7 @@ class StoragePlanner {
     claim.volume = mount.source;
     claim.is_external = mount.is_external;
     claim.place = mount.place;
-    out_.backings[&mount] = {Backing::Kind::kClaim, use(claim).name, mount.sub_path};
+    out_.backings[&mount] = {Backing::Kind::kClaim, use(claim), mount.sub_path};
   }
 
   // The innermost claim whose path has that of the mount.
@@ -164,7 +161,7 @@ class StoragePlanner {
   }
 
   void put_into(const Claim& claim, const Mount& mount, std::string path) {
-    Backing& backing = out_.backings[&mount] = {Backing::Kind::kClaim, use(claim).name, std::move(path)};
+    Backing& backing = out_.backings[&mount] = {Backing::Kind::kClaim, use(claim), std::move(path)};
     if (site_.is_this_machine && is_local(mount) && !claim.directory.empty())
       backing.files = configuration_at(mount);
   }
