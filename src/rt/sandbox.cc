@@ -15,6 +15,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
+#include <fstream>
 #include <new>
 
 #include "mk/base/files.h"
@@ -140,7 +141,7 @@ Result<void> enter_sandbox(const Sandbox& sandbox) {
 Result<void> enter_workspace(const Sandbox& sandbox, uid_t user) {
   ::prctl(PR_SET_NAME, c_string(std::string("mk-") + sandbox.name));
   MK_TRY(check_step(::prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0), "end with the parent"));
-  (void)write_file("/proc/self/oom_score_adj", "1000");
+  std::ofstream("/proc/self/oom_score_adj") << 1000;
   MK_TRY(check_step(::unshare(CLONE_NEWNS | CLONE_NEWPID), "create namespaces"));
   MK_TRY(check_step(sys::mount(nullptr, "/", nullptr, MS_REC | MS_SLAVE, nullptr), "stop mount propagation"));
   MK_TRY(check_step(sys::mount("mk", "/tmp", "tmpfs", MS_NOSUID | MS_NODEV | MS_NOEXEC,

@@ -8,8 +8,8 @@
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
+#include <fstream>
 
-#include "mk/base/files.h"
 #include "mk/rt/descriptors.h"
 #include "mk/rt/frames.h"
 #include "mk/rt/process.h"
@@ -47,7 +47,7 @@ void run_sandboxed(const SandboxedProgram& program) {
   UniqueFd channel(STDIN_FILENO);
   auto descriptors = inherited_descriptors(program.sandbox);
   // The end of a program without a network fails one piece of work, so it gives up its parent's protection.
-  if (program.sandbox.network == NetworkAccess::kNone) (void)write_file("/proc/self/oom_score_adj", "1000");
+  if (program.sandbox.network == NetworkAccess::kNone) std::ofstream("/proc/self/oom_score_adj") << 1000;
   const auto entered = enter_sandbox(program.sandbox);
   const std::string status = entered.ok() ? "" : entered.error().message();
   if (!send_frame(channel.get(), kSandboxStatusFrame, status) || !entered.ok()) ::_exit(1);

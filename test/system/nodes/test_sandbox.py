@@ -296,6 +296,8 @@ class SandboxedImages(unittest.TestCase):
         pids = [child_named(importing.find(), name) for name in ("mk-decompress", "mk-untar")]
         for pid in pids:
             assert_isolated(self, pid, 1 << 30)
+            with open(f"/proc/{pid}/oom_score_adj", encoding="utf-8") as score:
+                self.assertEqual(score.read(), "1000\n")
         self.assertEqual([len(os.listdir(f"/proc/{pid}/fd")) for pid in pids], [4, 3])  # the standard three, and the archive
         os.kill(pids[0], signal.SIGKILL)
         self.assertEqual(importing.wait(), 1)
