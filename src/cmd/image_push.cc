@@ -54,7 +54,8 @@ class Pusher {
   Result<void> connect(const KubeconfigChoice& kubeconfig);
   // Repeats all steps after a failure that may pass, for as long as the server keeps accepting more.
   Result<PushResult> push(const ImageToPush& image, const std::string& name);
-  Result<runtime::PushedImage> give_name(const std::vector<std::string>& manifests, const std::string& name);
+  Result<runtime::PushedImage> give_name(const std::vector<std::string>& manifests, const std::string& name,
+                                         bool is_revert);
   void warn(const std::string& text);
 
  private:
@@ -152,8 +153,9 @@ Result<void> Pusher::upload(const ImageToPush& image) {
 }
 
 Result<runtime::PushedImage> Pusher::give_name(const std::vector<std::string>& manifests,
-                                               const std::string& name) {
-  const std::string request = api::to_json(api::JsonObject{{"manifests", api::texts(manifests)}});
+                                               const std::string& name, bool is_revert) {
+  const std::string request =
+      api::to_json(api::JsonObject{{"manifests", api::texts(manifests)}, {"revert", is_revert}});
   for (;; advanced_at_ = clock_->mono()) {
     MK_ASSIGN(const api::Json answer, ask("PUT", "/names/" + name, request));
     if (!api::flag(answer, "copying")) {
@@ -170,7 +172,7 @@ Result<PushResult> Pusher::push(const ImageToPush& image, const std::string& nam
   advanced_at_ = clock_->mono();
   for (;; std::this_thread::sleep_for(std::chrono::seconds(1))) {
     const auto uploaded = upload(image);
-    auto pushed = uploaded.ok() ? give_name(image.manifests, name) : uploaded.error();
+    auto pushed = uploaded.ok() ? give_name(image.manifests, name, false) : uploaded.error();
     progress_.reset();
     if (pushed.ok()) return PushResult{std::move(*pushed), sent_};
     if (!may_succeed_later(pushed.error())) return std::move(pushed).error().wrap(name);
@@ -271,7 +273,8 @@ Result<runtime::PushedImage> revert_pushed_name(const KubeconfigChoice& kubeconf
       std::ranges::find(images, runtime::pushed_name(reference).str(), &runtime::PushedImage::image);
   if (image == images.end()) return Error(Reason::kNotFound, "the cluster has no pushed image " + name);
   const auto version = std::ranges::find_if(image->earlier, [&id](const runtime::PushedVersion& each) {
-    return each.manifests.front().starts_with(id.starts_with("sha256:") ? id : "sha256:" + id);
+    if (id.empty()) return !each.is_reverted;
+    return each.manifests.front().starts_with("sha256:" + id.substr(id.rfind(':') + 1));
   });
   if (version == image->earlier.end())
     return Error(Reason::kNotFound,
@@ -279,7 +282,7 @@ Result<runtime::PushedImage> revert_pushed_name(const KubeconfigChoice& kubeconf
                              id.empty() ? "" : " " + id));
   Pusher pusher;
   MK_TRY(pusher.connect(kubeconfig));
-  return pusher.give_name(version->manifests, image->image);
+  return pusher.give_name(version->manifests, image->image, true);
 }
 
 Result<std::vector<runtime::PushedImage>> list_pushed_images(const KubeconfigChoice& kubeconfig,

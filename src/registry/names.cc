@@ -26,7 +26,13 @@ rt::Task<Result<std::vector<runtime::Reference>>> versions_in_use(client::Client
   for (const WorkloadKind& kind : workload_kinds()) {
     MK_CO_ASSIGN(auto workloads, co_await admin.list(kind.resource, "", client::ListOptions()));
     for (api::Object& each : workloads.items) {
-      MK_CO_ASSIGN(const auto named, images_of(kind, std::exchange(each, {})));
+      MK_CO_ASSIGN(auto named, images_of(kind, each));
+      // A pod that has only the name keeps running the version that it has started with.
+      if (kind.resource == api::resources::kPods && !named.empty())
+        for (const auto status : api::corev1::Pod(each).status().container_statuses())
+          if (auto running = runtime::parse_reference(status.image_id()); running.ok())
+            named.push_back(*running);
+      each = {};
       for (const runtime::Reference& reference : named)
         if (runtime::is_pushed_as(image, reference)) out.push_back(reference);
     }
@@ -61,7 +67,7 @@ std::vector<runtime::PushedVersion> versions_to_keep(const runtime::PushedImage&
   return out;
 }
 
-rt::Task<Result<void>> write_name(client::Client& admin, runtime::PushedImage image) {
+rt::Task<Result<void>> write_name(client::Client& admin, runtime::PushedImage image, bool is_revert) {
   const std::string name = runtime::pushed_object_name(image.image);
   MK_CO_ASSIGN(const auto listed, co_await admin.list(runtime::kPushedImages, "", client::ListOptions()));
   const auto stored = std::ranges::find(listed.items, name, &api::Object::name);
@@ -69,7 +75,8 @@ rt::Task<Result<void>> write_name(client::Client& admin, runtime::PushedImage im
   if (stored != listed.items.end()) {
     metadata["resourceVersion"] = api::text(stored->resource_version());
     // A malformed object has no version to keep, and the push repairs it.
-    const runtime::PushedImage old = runtime::read_pushed_image(*stored).value_or(image);
+    runtime::PushedImage old = runtime::read_pushed_image(*stored).value_or(image);
+    old.is_reverted = is_revert;
     MK_CO_ASSIGN(const auto in_use, co_await versions_in_use(admin, old));
     image.earlier = versions_to_keep(old, image, in_use);
   } else if (listed.items.size() >= runtime::kPushedImagesMax) {

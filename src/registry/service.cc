@@ -112,7 +112,7 @@ rt::Task<Result<api::Json>> RegistryService::give_name(std::string name, Operati
   image->image = runtime::pushed_name(reference).tagged();
   image->user = call.user;
   image->time = rt::format_time(server_.clock.now());
-  MK_CO_TRY(co_await write_name(server_.admin, *image));
+  MK_CO_TRY(co_await write_name(server_.admin, *image, api::flag(call.body, "revert")));
   Log("node").info("image pushed", "image", image->image, "digest", image->manifests.front(), "user",
                    call.user);
   co_return api::Json(

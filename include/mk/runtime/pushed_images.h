@@ -25,6 +25,7 @@ struct PushedVersion {
   std::vector<std::string> platforms = {};  // "linux/arm/v7"
   std::int64_t bytes = 0;
   std::string user = {}, time = {};
+  bool is_reverted = false;  // `mk images revert` has left it.
 
   static void fields(auto&& field) {
     field("manifests", &PushedVersion::manifests);
@@ -32,6 +33,7 @@ struct PushedVersion {
     field("bytes", &PushedVersion::bytes);
     field("user", &PushedVersion::user);
     field("time", &PushedVersion::time);
+    field("reverted", &PushedVersion::is_reverted);
   }
 };
 

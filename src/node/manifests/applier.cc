@@ -5,7 +5,6 @@
 #include <algorithm>
 
 #include "manifests/single_run.h"
-#include "mk/api/secrets.h"
 #include "mk/api/views/corev1.h"
 #include "mk/registry/workloads.h"
 
@@ -31,13 +30,9 @@ bool may_be_operator(const Manifest& manifest) {
          });
 }
 
-bool is_secret(const Manifest& manifest) {
-  return manifest.gvk.group.empty() && manifest.gvk.kind == "Secret";
-}
-
 Error about(const Manifest& manifest, Error error) {
   // Such an error can quote a key or a value, and it goes into the log and into alerts.
-  if (is_secret(manifest) && !error.is(Reason::kNotFound) && !error.is(Reason::kServiceUnavailable))
+  if (manifest.is_secret() && !error.is(Reason::kNotFound) && !error.is(Reason::kServiceUnavailable))
     error = Error(error.reason(), "the API refuses it; mk kubectl apply --dry-run=server -f FILE shows why");
   return std::move(error).wrap(manifest.gvk.kind + " " + manifest.key.str());
 }
@@ -94,8 +89,7 @@ rt::Task<Result<api::Object>> Applier::find(const Manifest& manifest) {
 rt::Task<Result<api::Object>> Applier::send(const Manifest& manifest, Mode mode) {
   MK_CO_ASSIGN(const api::ResourceInfo resource, co_await resource_of(manifest.gvk));
   api::Key key = (co_await recorded(manifest)).key;
-  api::Json object =
-      manifest.runs_once && mode == Mode::kWrite ? with_run_finalizer(manifest) : manifest.object;
+  api::Json object = manifest.runs_once && mode == Mode::kWrite ? object_for_run(manifest) : manifest.object;
   if (mode == Mode::kDryRunRenamed) {
     key.name = "mk-" + manifest.digest;
     object.at("metadata").as_object()["name"] = key.name;
@@ -143,11 +137,9 @@ rt::Task<Result<void>> Applier::check_replacement(const Manifest& manifest, Erro
                                           "or its address, delete that one with kubectl");
   refusal = about(manifest, std::move(refusal));
   if (!live || !(co_await send(manifest, Mode::kDryRunRenamed)).ok()) co_return refusal;
-  if (manifest.runs_once && has_finished(manifest, live)) co_return ok();
+  if (manifest.runs_once) co_return ok();
   co_return std::move(refusal).wrap(
-      manifest.runs_once
-          ? "an object must end, or be deleted with kubectl, before its new text can run"
-          : "an object cannot take its change; rename it, or delete it with kubectl if it has no data");
+      "an object cannot take its change; rename it, or delete it with kubectl if it has no data");
 }
 
 rt::Task<Result<void>> Applier::dry_run(const Manifest& manifest, UnknownKinds unknown) {
@@ -167,26 +159,67 @@ rt::Task<Result<void>> Applier::dry_run(const Manifest& manifest, UnknownKinds u
   co_return about(manifest, std::move(tried).error());
 }
 
+// A text that has not succeeded returns in place of a later one that has not finished.
+bool Applier::has_run(const Manifest& manifest, const api::Object& live) const {
+  if (!ledger_.has(manifest)) return false;
+  if (ledger_.is_latest(manifest) || ledger_.has_succeeded(manifest)) return true;
+  return !live || state_of_run(manifest.gvk, live) != RunState::kUnfinished;
+}
+
+rt::Task<bool> Applier::has_run(const Manifest& manifest) {
+  co_return has_run(manifest, (co_await find(manifest)).value_or({}));
+}
+
+// The pods of an unfinished Job end before those of its successor start.
+rt::Task<Result<void>> Applier::remove_run(const Manifest& manifest, api::Object live) {
+  const bool is_unfinished = state_of_run(manifest.gvk, live) == RunState::kUnfinished;
+  client::DeleteOptions options;
+  options.uid = live.uid();
+  options.propagation = is_unfinished ? "Foreground" : "Background";
+  MK_CO_TRY(co_await admin_.remove(api::find_builtin(manifest.gvk)->gvr, live.key(), std::move(options)));
+  end_run(ledger_, {manifest.gvk, manifest.key}, live);
+  co_return co_await ledger_.save(admin_);
+}
+
 rt::Task<Result<void>> Applier::run_once(const Manifest& manifest, api::Object live) {
   if (live) MK_CO_TRY(co_await record_run(admin_, ledger_, manifest, live));
-  if (ledger_.has(manifest)) co_return ok();
-  auto sent = co_await send(manifest, Mode::kWrite);
-  if (!sent.ok() && sent.error().is(Reason::kInvalid) && live && has_finished(manifest, live)) {
-    client::DeleteOptions options;
-    options.uid = live.uid();
-    options.propagation = "Background";
-    MK_CO_TRY(co_await admin_.remove(api::find_builtin(manifest.gvk)->gvr, live.key(), std::move(options)));
-    sent = co_await send(manifest, Mode::kWrite);
+  if (has_run(manifest, live)) co_return ok();
+  if (live && !live.deleting()) {
+    const auto updated = co_await send(manifest, Mode::kDryRun);
+    const bool is_immutable = !updated.ok() && updated.error().is(Reason::kInvalid);
+    if (is_immutable || state_of_run(manifest.gvk, live) == RunState::kFailed) {
+      MK_CO_TRY(co_await remove_run(manifest, live));
+      MK_CO_ASSIGN(live, co_await find(manifest));
+    }
   }
-  MK_CO_TRY(sent);
-  co_return co_await record_run(admin_, ledger_, manifest, *sent);
+  if (live && live.deleting())
+    co_return Error(Reason::kServiceUnavailable, "its earlier run is still ending");
+  MK_CO_ASSIGN(const api::Object sent, co_await send(manifest, Mode::kWrite));
+  co_return co_await record_run(admin_, ledger_, manifest, sent);
+}
+
+rt::Task<bool> Applier::watch_run(const Manifest& manifest) {
+  const auto live = co_await find(manifest);
+  if (!live.ok() || (*live && state_of_run(manifest.gvk, *live) == RunState::kUnfinished)) co_return true;
+  co_return *live && !(co_await record_run(admin_, ledger_, manifest, *live)).ok();
+}
+
+// The owner may have put the only copy of a key into a Secret, so a change to one value leaves the others.
+Manifest Applier::with_live_values(Manifest secret, const api::Object& live) const {
+  const api::Object wanted(secret.object);
+  const auto present = api::corev1::Secret(live).data();
+  for (const auto& [key, value] : api::corev1::Secret(wanted).data())
+    if (present.contains(key) && ledger_.has_value(secret, key, value))
+      secret.object.at("data").at(key) = api::text(present[key]);
+  return secret;
 }
 
 rt::Task<Result<void>> Applier::write(const Manifest& manifest) {
   MK_CO_ASSIGN(const api::Object live, co_await find(manifest));
   if (manifest.runs_once) co_return co_await run_once(manifest, live);
   if (live && ledger_.has(manifest)) co_return ok();
-  MK_CO_TRY(co_await send(manifest, Mode::kWrite));
+  const Manifest sent = live && manifest.is_secret() ? with_live_values(manifest, live) : manifest;
+  MK_CO_TRY(co_await send(sent, Mode::kWrite));
   ledger_.add(manifest);
   co_return ok();
 }
@@ -199,11 +232,6 @@ rt::Task<Result<void>> Applier::apply(const Manifest& manifest) {
 
 rt::Task<bool> Applier::differs(const Manifest& manifest) {
   if (manifest.runs_once) co_return false;
-  if (is_secret(manifest)) {  // The API sees no conflict between stringData and data.
-    const api::Object wanted(manifest.object), live = (co_await find(manifest)).value_or({});
-    for (const auto& [name, text] : api::corev1::Secret(wanted).string_data())
-      if (live && api::secret_value(live, name) != text) co_return true;
-  }
   const auto tried = co_await send(manifest, Mode::kDryRunUnforced);
   co_return !tried.ok() && tried.error().is(Reason::kConflict);
 }

@@ -1,5 +1,7 @@
 #include "manifests/ledger.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <set>
 
@@ -11,18 +13,23 @@ namespace mk::node {
 namespace {
 
 constexpr std::size_t kFormerRunsMax = 1000;
+constexpr std::string_view kSuccessWord = "succeeded";
 
 std::string ledger_id(RecordedObject object) {
   if (object.key.ns.empty()) object.key.ns = "default";
   return short_digest(object.identity());
 }
 
-std::string ledger_id(const Manifest& manifest) {
-  return ledger_id(RecordedObject{manifest.gvk, manifest.key});
+RecordedObject object_of(const Manifest& manifest) {
+  return {manifest.gvk, manifest.key};
 }
 
-auto latest_of(const std::map<std::string, std::int64_t>& texts) {
-  return std::ranges::max_element(texts, {}, [](const auto& each) { return each.second; });
+auto latest_of(auto& texts) {
+  return std::ranges::max_element(texts, {}, [](const auto& each) { return each.second.run; });
+}
+
+std::string value_digest(std::string_view key, std::string_view value) {
+  return short_digest(fmt::format("{}={}", key, value));
 }
 
 }  // namespace
@@ -35,70 +42,104 @@ rt::Task<Result<Ledger>> Ledger::load(client::Client& admin) {
   for (const auto& [name, text] : api::corev1::Secret(*stored).data()) {
     const auto parts = split(name, '.');
     if (parts.size() != 2) continue;
-    const std::int64_t run = parse_int(base64_decode(text).value_or("")).value_or(0);
-    out.objects_[std::string(parts[0])].emplace(parts[1], run);
+    const std::string entry = base64_decode(text).value_or("");
+    const auto words = split(entry, ' ');
+    if (words.empty()) continue;
+    const std::int64_t run = parse_int(words.front()).value_or(0);
+    out.objects_[std::string(parts[0])].emplace(parts[1], Text{run, words.back() == kSuccessWord});
     out.last_run_ = std::max(out.last_run_, run);
   }
   out.stored_ = out.entries();
   co_return out;
 }
 
-std::map<std::string, std::int64_t> Ledger::entries() const {
-  std::map<std::string, std::int64_t> out;
+std::map<std::string, std::string> Ledger::entries() const {
+  std::map<std::string, std::string> out;
   for (const auto& [id, texts] : objects_)
-    for (const auto& [digest, run] : texts) out.emplace(std::string(id).append(".").append(digest), run);
+    for (const auto& [digest, text] : texts)
+      out[fmt::format("{}.{}", id, digest)] =
+          fmt::format("{} {}", text.run, text.has_succeeded ? kSuccessWord : "");
   return out;
 }
 
 rt::Task<Result<void>> Ledger::save(client::Client& admin) {
   auto now = entries();
   api::JsonObject data;
-  for (const auto& [name, run] : stored_)
+  for (const auto& [name, entry] : stored_)
     if (!now.contains(name)) data[name] = nullptr;
-  for (const auto& [name, run] : now)
-    if (!stored_.contains(name)) data[name] = api::text(base64_encode(std::to_string(run)));
+  for (const auto& [name, entry] : now)
+    if (!stored_.contains(name) || stored_.at(name) != entry) data[name] = api::text(base64_encode(entry));
   MK_CO_TRY(co_await patch_own_data(admin, api::resources::kSecrets, std::move(data)));
   stored_ = std::move(now);
   co_return ok();
 }
 
-const Ledger::Texts& Ledger::texts_of(const Manifest& manifest) const {
+const Ledger::Texts& Ledger::texts_of(const RecordedObject& object) const {
   static const Texts kNone;
-  const auto found = objects_.find(ledger_id(manifest));
+  const auto found = objects_.find(ledger_id(object));
   return found == objects_.end() ? kNone : found->second;
 }
 
 bool Ledger::has(const Manifest& manifest) const {
-  return texts_of(manifest).contains(manifest.digest);
+  return texts_of(object_of(manifest)).contains(manifest.digest);
 }
 
 bool Ledger::is_latest(const Manifest& manifest) const {
-  return has(manifest) && latest_of(texts_of(manifest))->first == manifest.digest;
+  return has(manifest) && latest_of(texts_of(object_of(manifest)))->first == manifest.digest;
 }
 
-void Ledger::add(const Manifest& manifest, const std::string& digest) {
-  Texts& texts = objects_[ledger_id(manifest)];
-  if (!manifest.runs_once) texts.clear();
-  texts.emplace(digest, manifest.runs_once ? ++last_run_ : 0);
+bool Ledger::has_value(const Manifest& secret, std::string_view key, std::string_view value) const {
+  return texts_of(object_of(secret)).contains(value_digest(key, value));
+}
+
+void Ledger::add(const Manifest& manifest) {
+  if (manifest.runs_once) return add_run(manifest, manifest.digest);
+  Texts& texts = objects_[ledger_id(object_of(manifest))] = {{manifest.digest, {}}};
+  if (!manifest.is_secret()) return;
+  const api::Object secret(manifest.object);
+  for (const auto& [key, value] : api::corev1::Secret(secret).data()) texts[value_digest(key, value)] = {};
+}
+
+void Ledger::add_run(const Manifest& manifest, const std::string& digest) {
+  objects_[ledger_id(object_of(manifest))][digest].run = ++last_run_;
 }
 
 void Ledger::forget(const RecordedObject& object) {
   objects_.erase(ledger_id(object));
 }
 
+bool Ledger::has_succeeded(const Manifest& manifest) const {
+  return has(manifest) && texts_of(object_of(manifest)).at(manifest.digest).has_succeeded;
+}
+
+bool Ledger::has_succeeded(const RecordedObject& object) const {
+  const Texts& texts = texts_of(object);
+  return !texts.empty() && latest_of(texts)->second.has_succeeded;
+}
+
+void Ledger::note_success(const RecordedObject& object) {
+  if (Texts& texts = objects_[ledger_id(object)]; !texts.empty())
+    latest_of(texts)->second.has_succeeded = true;
+}
+
+void Ledger::forget_run(const RecordedObject& object) {
+  Texts& texts = objects_[ledger_id(object)];
+  if (!texts.empty() && !has_succeeded(object)) texts.erase(latest_of(texts));
+}
+
 void Ledger::trim(const ManifestSet& set, const Records& records) {
   std::set<std::string> known;
   for (const auto& [path, file] : set.files)
-    for (const Manifest& each : file.manifests) known.insert(ledger_id(each));
+    for (const Manifest& each : file.manifests) known.insert(ledger_id(object_of(each)));
   for (const auto& [key, record] : records)
     for (const auto* objects : {&record.objects, &record.kept})
       for (const std::string& each : *objects)
         if (const auto object = RecordedObject::parse(each)) known.insert(ledger_id(*object));
   std::multimap<std::int64_t, std::pair<Texts*, std::string>> former;
   for (auto& [id, texts] : objects_)
-    for (const auto& [digest, run] : texts)
-      if (!known.contains(id) || latest_of(texts)->first != digest)
-        former.emplace(run, std::pair(&texts, digest));
+    for (const auto& [digest, text] : texts)
+      if (!known.contains(id) || (text.run != 0 && latest_of(texts)->first != digest))
+        former.emplace(text.run, std::pair(&texts, digest));
   for (std::size_t left = former.size(); const auto& [run, place] : former)
     if (left-- > kFormerRunsMax || run == 0) place.first->erase(place.second);
 }

@@ -20,20 +20,33 @@ class Ledger {
 
   bool has(const Manifest& manifest) const;
   bool is_latest(const Manifest& manifest) const;
-  void add(const Manifest& manifest) { add(manifest, manifest.digest); }
-  void add(const Manifest& manifest, const std::string& digest);
+  // Whether the Secret had this value for the key when it was last applied.
+  bool has_value(const Manifest& secret, std::string_view key, std::string_view value) const;
+  void add(const Manifest& manifest);
+  void add_run(const Manifest& manifest, const std::string& digest);
   void forget(const RecordedObject& object);
+
+  bool has_succeeded(const Manifest& manifest) const;
+  // These concern the latest run of the object.
+  bool has_succeeded(const RecordedObject& object) const;
+  void note_success(const RecordedObject& object);
+  void forget_run(const RecordedObject& object);
+
   // Keeps the latest text of each object of the set and of the records, and the newest other runs.
   void trim(const ManifestSet& set, const Records& records);
 
  private:
-  using Texts = std::map<std::string, std::int64_t>;  // The number orders runs, and is 0 for other objects.
+  struct Text {
+    std::int64_t run = 0;  // It orders runs, and is 0 for other objects.
+    bool has_succeeded = false;
+  };
+  using Texts = std::map<std::string, Text>;  // by digest
 
-  const Texts& texts_of(const Manifest& manifest) const;
-  std::map<std::string, std::int64_t> entries() const;
+  const Texts& texts_of(const RecordedObject& object) const;
+  std::map<std::string, std::string> entries() const;
 
   std::map<std::string, Texts> objects_;
-  std::map<std::string, std::int64_t> stored_;
+  std::map<std::string, std::string> stored_;
   std::int64_t last_run_ = 0;
 };
 

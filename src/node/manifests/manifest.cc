@@ -35,6 +35,20 @@ bool runs_once(const api::Gvk& gvk, const Json& object) {
          api::str(object, "spec.restartPolicy", "Always") != "Always";
 }
 
+// Server-side apply neither removes a key of stringData nor sees that its value has changed.
+void move_string_data(api::JsonObject& secret) {
+  const Json* texts = secret.if_contains("stringData");
+  const auto is_text = [](const auto& each) { return each.value().is_string(); };
+  if (texts == nullptr || !texts->is_object() || !std::ranges::all_of(texts->get_object(), is_text)) return;
+  const api::JsonObject moved = texts->get_object();
+  Json& data = secret["data"];
+  if (data.is_null()) data.emplace_object();
+  if (!data.is_object()) return;
+  for (const auto& each : moved)
+    data.get_object()[each.key()] = api::text(base64_encode(each.value().get_string()));
+  secret.erase("stringData");
+}
+
 Result<void> add(const Json& written, const SiteValues& values, std::vector<Manifest>& out) {
   if (api::str(written, "kind").ends_with("List") && api::find(written, "items") != nullptr) {
     for (const Json& item : api::list(written, "items")) MK_TRY(add(item, values, out));
@@ -52,6 +66,7 @@ Result<void> add(const Json& written, const SiteValues& values, std::vector<Mani
     manifest.key.ns.clear();
     object.at("metadata").as_object().erase("namespace");
   }
+  if (manifest.is_secret()) move_string_data(object.as_object());
   manifest.runs_once = runs_once(manifest.gvk, object);
   manifest.digest = short_digest(canonical_text(manifest.runs_once ? written : object));
   out.push_back(std::move(manifest));

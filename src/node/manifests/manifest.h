@@ -35,6 +35,8 @@ struct Manifest {
   // A Job, or a Pod that can end. Its digest leaves out the site's values, so a new password does not run it.
   bool runs_once = false;
   std::string digest = {};
+
+  bool is_secret() const { return gvk.group.empty() && gvk.kind == "Secret"; }
 };
 
 struct ManifestFile {

@@ -89,7 +89,7 @@ rt::Task<> ManifestFolder::run() {
                  .value_or({{"", "mk had an internal error"}}));
       retry_at = errors_.empty() ? rt::MonoTime::max() : clock_.mono() + backoff.next();
     } else {
-      co_await reconciler_.review_kept();
+      co_await reconciler_.review();
     }
     co_await clock_.sleep_until(std::min<rt::MonoTime>(retry_at, clock_.mono() + kLookEvery));
   }

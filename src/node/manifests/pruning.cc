@@ -6,6 +6,7 @@
 
 #include "mk/api/any_object.h"
 #include "mk/api/resource.h"
+#include "mk/api/views/corev1.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/finding_reasons.h"
 #include "mk/base/strings.h"
@@ -28,6 +29,22 @@ bool is_from_elsewhere(const api::Object& object) {
   const auto managers = api::AnyObject(object).metadata().managed_fields();
   return !managers.empty() &&
          std::ranges::none_of(managers, [](auto each) { return each.manager() == kManifestManager; });
+}
+
+// The cluster may have the only copy of what somebody has put there. A token is made again when it is needed.
+bool has_foreign_values(const api::Gvk& gvk, const api::Object& object) {
+  if (!gvk.group.empty()) return false;
+  if (gvk.kind == "Secret" &&
+      api::corev1::Secret(object).type().text() == "kubernetes.io/service-account-token")
+    return false;
+  return std::ranges::any_of(api::AnyObject(object).metadata().managed_fields(), [](auto each) {
+    const api::Json fields = each.fields_v1() ? each.fields_v1().parse() : api::Json();
+    const auto has = [&fields](const char* name) {
+      return fields.is_object() && fields.get_object().contains(name);
+    };
+    return each.manager() != kManifestManager &&
+           (has("f:data") || has("f:binaryData") || has("f:imagePullSecrets"));
+  });
 }
 
 bool owns(const api::Object& owner, const api::Object& dependent) {
@@ -57,7 +74,7 @@ AdviceStep step_on(const char* pattern, const std::string& recorded) {
 
 rt::Task<Result<bool>> is_safe_to_delete(client::Client& admin, api::Gvk gvk, api::Object object) {
   if (!is_harmless_kind(gvk)) co_return false;
-  if (is_from_elsewhere(object)) co_return false;
+  if (is_from_elsewhere(object) || has_foreign_values(gvk, object)) co_return false;
   if (gvk.kind == "Pod") co_return true;  // Its ephemeral claims are meant to go with it.
   // The garbage collector deletes what the object owns, such as the claims of some StatefulSets.
   std::vector<api::Gvr> holders{api::volume::kClaims};
@@ -98,8 +115,8 @@ Finding live_changes_finding(const std::string& subject, const std::vector<std::
   return {subject, "ManifestObjectsKept",
           "mk has kept live values that differ from the manifests in " + summary_of(changed),
           Advice::next_step(step_on("mk kubectl get {} {} -o yaml", changed.front()),
-                            "then copy the live values into the manifest; any other change to the object's "
-                            "text overwrites them")};
+                            "then copy the live values into the manifest, because a change to the object's "
+                            "text can overwrite them")};
 }
 
 }  // namespace mk::node

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "manifests/pruning.h"
+#include "manifests/single_run.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
 #include "mk/rt/contain.h"
@@ -159,7 +160,7 @@ rt::Task<Result<std::vector<std::string>>> Reconciler::past_runs(const ManifestS
   std::vector<std::string> out;
   for (const auto& [path, file] : set.files)
     for (const Manifest& each : file.manifests) {
-      if (!each.runs_once || !ledger.has(each)) continue;
+      if (!each.runs_once || !co_await applier.has_run(each)) continue;
       std::string object = (co_await applier.recorded(each)).str();
       if (!in_force.contains(object) || !ledger.is_latest(each)) out.push_back(std::move(object));
     }
@@ -174,9 +175,11 @@ void Reconciler::update_ledger(const ManifestSet& set, const Records& records, L
   for (const auto& [key, record] : records) sums.insert(record.sum);
   for (const auto& [path, file] : set.files)
     for (const Manifest& each : file.manifests) {
-      if (sums.contains(file.sum)) ledger.add(each);
-      if (!each.runs_once) continue;
       const RecordedObject object{each.gvk, each.key};
+      const bool is_inherited = sums.contains(file.sum) && !ledger.has(each);
+      if (is_inherited) ledger.add(each);
+      if (!each.runs_once) continue;
+      if (is_inherited) ledger.note_success(object);  // Its outcome is unknown once it has gone.
       std::string& known_path = single_runs_.try_emplace(object.identity(), path).first->second;
       if (std::exchange(known_path, path).empty()) ledger.forget(object);
     }
@@ -202,13 +205,16 @@ rt::Task<> Reconciler::claim_objects(const ManifestSet& set, Records& records, A
 rt::Task<FileErrors> Reconciler::apply_objects(const ManifestSet& set, Ledger& ledger) {
   Applier applier(admin_, set, ledger);
   changed_live_.clear();
+  running_.clear();
   FileErrors out;
   for (const Stage stage : {Stage::kCarriers, Stage::kOthers, Stage::kWorkloads})
     for (const auto& [path, file] : set.files)
       for (const Manifest& each : file.manifests) {
         if (stage_of(each.gvk) != stage) continue;
         if (!origin_.may_write()) co_return FileErrors{{"", "another server has taken the lead"}};
-        if (ledger.has(each) && co_await applier.differs(each)) changed_live_.push_back(each);
+        // A Secret may keep live values although its text has changed.
+        if (ledger.has(each) || each.is_secret()) changed_live_.push_back(each);
+        if (each.runs_once) running_.push_back(each);
         if (const auto applied = co_await applier.apply(each); !applied.ok())
           out.emplace(path, applied.error().message());
       }
@@ -230,7 +236,8 @@ rt::Task<> Reconciler::report_live_changes(Applier& applier) {
 }
 
 // Decides about an object that the set no longer has.
-rt::Task<Result<Reconciler::Fate>> Reconciler::settle(Applier& applier, std::string object, Pruning pruning) {
+rt::Task<Result<Reconciler::Fate>> Reconciler::settle(Applier& applier, Ledger& ledger, std::string object,
+                                                      Pruning pruning) {
   auto recorded = RecordedObject::parse(object);
   if (!recorded) co_return Fate::kSettled;
   const auto resource = co_await applier.resource_of(recorded->gvk);
@@ -251,6 +258,7 @@ rt::Task<Result<Reconciler::Fate>> Reconciler::settle(Applier& applier, std::str
   options.propagation = "Background";
   MK_CO_TRY(
       client::ignore_not_found(co_await admin_.remove(resource->gvr, recorded->key, std::move(options))));
+  if (recorded->gvk.kind == "Job" || recorded->gvk.kind == "Pod") end_run(ledger, *recorded, *present);
   co_return Fate::kSettled;
 }
 
@@ -263,7 +271,7 @@ rt::Task<Result<void>> Reconciler::prune_file(Applier& applier, Ledger& ledger, 
     const bool was_kept = std::ranges::count(record.kept, object) > 0;
     if (!doubtful_file.empty() && was_kept) continue;
     if (!doubtful_file.empty()) co_return Error(Reason::kInvalid, doubt_about(object, doubtful_file));
-    auto fate = co_await settle(applier, object, Pruning::kWhatIsSafe);
+    auto fate = co_await settle(applier, ledger, object, Pruning::kWhatIsSafe);
     if (!fate.ok()) co_return std::move(fate).error().wrap(object);
     std::erase(record.objects, object);
     std::erase(record.kept, object);
@@ -326,7 +334,16 @@ rt::Task<FileErrors> Reconciler::reconcile(const ManifestSet& set) {
   co_return errors;
 }
 
-rt::Task<> Reconciler::review_kept() {
+rt::Task<> Reconciler::watch_runs() {
+  auto ledger = co_await Ledger::load(admin_);
+  if (!ledger.ok()) co_return;
+  Applier applier(admin_, ManifestSet(), *ledger);
+  for (Manifest& each : std::exchange(running_, {}))
+    if (co_await applier.watch_run(each)) running_.push_back(std::move(each));
+}
+
+rt::Task<> Reconciler::review() {
+  if (!running_.empty()) co_await watch_runs();
   const ManifestSet none;
   Ledger unused;
   Applier applier(admin_, none, unused);
@@ -337,7 +354,7 @@ rt::Task<> Reconciler::review_kept() {
   Records records = *stored;
   for (const std::string& key : reported_)
     for (const std::string& object : std::exchange(records[key].kept, {}))
-      if ((co_await settle(applier, object, Pruning::kNothing)).value_or(Fate::kKept) == Fate::kKept)
+      if ((co_await settle(applier, unused, object, Pruning::kNothing)).value_or(Fate::kKept) == Fate::kKept)
         records[key].kept.push_back(object);
   if ((co_await save_records(admin_, *stored, records)).ok()) report_kept(records);
 }

@@ -37,8 +37,8 @@ class Reconciler {
   // The objects of such a set that have run under an earlier one, and so will not run.
   rt::Task<Result<std::vector<std::string>>> past_runs(const ManifestSet& set);
   rt::Task<FileErrors> reconcile(const ManifestSet& set);
-  // Ends the reports of kept objects that the owner has deleted or settled.
-  rt::Task<> review_kept();
+  // Records the runs that have succeeded, and ends the reports of kept objects that the owner has settled.
+  rt::Task<> review();
 
  private:
   enum class Pruning { kNothing, kWhatIsSafe };
@@ -58,7 +58,8 @@ class Reconciler {
   rt::Task<Result<void>> prune_file(Applier& applier, Ledger& ledger, const Declared& declared,
                                     std::string doubtful_file, AppliedFile& record);
   rt::Task<> report_live_changes(Applier& applier);
-  rt::Task<Result<Fate>> settle(Applier& applier, std::string object, Pruning pruning);
+  rt::Task<> watch_runs();
+  rt::Task<Result<Fate>> settle(Applier& applier, Ledger& ledger, std::string object, Pruning pruning);
   void report_kept(const Records& records);
 
   client::Client& admin_;
@@ -66,6 +67,7 @@ class Reconciler {
   std::map<std::string, std::string> paths_;  // of the last set's records, by their keys
   std::vector<std::string> reported_;         // the keys of the records that keep objects
   std::vector<Manifest> changed_live_;        // those whose objects somebody has changed
+  std::vector<Manifest> running_;             // those that run once, and whose end is not recorded
   // The objects of a directory that run once, with their files. The path is "" once the file is removed.
   std::map<std::string, std::string> single_runs_;
   ProblemReporter kept_;

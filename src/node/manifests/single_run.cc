@@ -8,20 +8,26 @@
 namespace mk::node {
 namespace {
 
-constexpr std::string_view kRunFinalizer = "manifests.mk.io/run-";
+constexpr std::string_view kRunFinalizer = "manifests.mk.io/run-", kTimeToLive = "ttlSecondsAfterFinished";
 
 }  // namespace
 
-bool has_finished(const Manifest& manifest, const api::Object& live) {
+RunState state_of_run(const api::Gvk& gvk, const api::Object& live) {
   using api::batchv1::JobConditionType;
-  if (manifest.gvk.kind == "Pod") return api::has_ended(api::corev1::Pod(live));
+  if (gvk.kind == "Pod") {
+    const api::corev1::Pod pod(live);
+    if (pod.status().phase() == api::corev1::PodPhase::kSucceeded) return RunState::kSucceeded;
+    return api::has_ended(pod) ? RunState::kFailed : RunState::kUnfinished;
+  }
   const auto conditions = api::batchv1::Job(live).status().conditions();
-  return api::is_true(conditions, JobConditionType::kComplete) ||
-         api::is_true(conditions, JobConditionType::kFailed);
+  if (api::is_true(conditions, JobConditionType::kComplete)) return RunState::kSucceeded;
+  return api::is_true(conditions, JobConditionType::kFailed) ? RunState::kFailed : RunState::kUnfinished;
 }
 
-api::Json with_run_finalizer(const Manifest& manifest) {
+api::Json object_for_run(const Manifest& manifest) {
   api::Json out = manifest.object;
+  if (api::Json* spec = out.as_object().if_contains("spec"); spec != nullptr && spec->is_object())
+    spec->get_object().erase(kTimeToLive);
   api::Json& finalizers = out.at("metadata").as_object()["finalizers"];
   if (!finalizers.is_array()) finalizers.emplace_array();
   finalizers.get_array().push_back(api::text(std::string(kRunFinalizer) + manifest.digest));
@@ -38,15 +44,31 @@ rt::Task<Result<void>> record_run(client::Client& admin, Ledger& ledger, const M
     else
       others.push_back(api::text(each));
   }
-  if (digest.empty()) co_return ok();
-  ledger.add(manifest, digest);
+  api::JsonObject patch;
+  if (!digest.empty()) {
+    ledger.add_run(manifest, digest);
+    patch["metadata"] = api::JsonObject{{"finalizers", std::move(others)}};
+  }
+  if (state_of_run(manifest.gvk, live) == RunState::kSucceeded) {
+    ledger.note_success({manifest.gvk, manifest.key});
+    const api::Object wanted(manifest.object);
+    if (const auto seconds = api::batchv1::Job(wanted).spec().ttl_seconds_after_finished())
+      patch["spec"] = api::JsonObject{{kTimeToLive, *seconds}};
+  }
   MK_CO_TRY(co_await ledger.save(admin));
+  if (patch.empty()) co_return ok();
   client::WriteOptions options;
   options.field_manager = kManifestManager;
-  api::JsonObject patch{{"metadata", api::JsonObject{{"finalizers", std::move(others)}}}};
-  MK_CO_TRY(co_await admin.patch(api::find_builtin(manifest.gvk)->gvr, live.key(), "",
-                                 client::PatchType::kMerge, std::move(patch), std::move(options)));
+  MK_CO_TRY(client::ignore_not_found(co_await admin.patch(api::find_builtin(manifest.gvk)->gvr, live.key(),
+                                                          "", client::PatchType::kMerge, std::move(patch),
+                                                          std::move(options))));
   co_return ok();
+}
+
+void end_run(Ledger& ledger, const RecordedObject& object, const api::Object& live) {
+  const RunState state = state_of_run(object.gvk, live);
+  if (state == RunState::kSucceeded) ledger.note_success(object);
+  if (state == RunState::kUnfinished) ledger.forget_run(object);
 }
 
 }  // namespace mk::node

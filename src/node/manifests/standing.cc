@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "manifests/records.h"
+#include "manifests/ledger.h"
 #include "mk/api/any_object.h"
 #include "mk/api/conditions.h"
 #include "mk/api/pods.h"
@@ -15,8 +15,6 @@
 
 namespace mk::node {
 namespace {
-
-constexpr std::string_view kRunsOnceWord = " once";
 
 bool has_no_rollout(const api::Gvk& gvk, const api::Object& workload) {
   using namespace api::appsv1;
@@ -51,8 +49,8 @@ rt::Task<bool> is_chart_installed(client::Client& admin, api::Key key) {
       api::is_true(api::batchv1::Job(*job).status().conditions(), api::batchv1::JobConditionType::kComplete);
 }
 
-bool is_ready(const api::Gvk& gvk, const Result<api::Object>& workload, bool runs_once) {
-  if (!workload.ok()) return runs_once && workload.error().is(Reason::kNotFound);
+bool is_ready(const api::Gvk& gvk, const Result<api::Object>& workload, bool has_succeeded) {
+  if (!workload.ok()) return has_succeeded && workload.error().is(Reason::kNotFound);
   if (gvk.kind == "Job") return is_job_well(*workload);
   if (gvk.kind == "Pod") return is_pod_well(*workload);
   if (has_no_rollout(gvk, *workload)) return true;
@@ -88,7 +86,6 @@ std::vector<std::string> workloads_of(const ManifestSet& set) {
         continue;
       out.push_back(
           RecordedObject{each.gvk, {each.key.ns.empty() ? "default" : each.key.ns, each.key.name}}.str());
-      if (each.runs_once) out.back() += kRunsOnceWord;
     }
   return out;
 }
@@ -96,16 +93,15 @@ std::vector<std::string> workloads_of(const ManifestSet& set) {
 rt::Task<std::vector<std::string>> unready_workloads(client::Client& admin,
                                                      std::vector<std::string> workloads) {
   std::vector<std::string> out;
-  for (std::string_view each : workloads) {
-    const bool runs_once = each.ends_with(kRunsOnceWord);
-    if (runs_once) each.remove_suffix(kRunsOnceWord.size());
+  const Ledger ledger = (co_await Ledger::load(admin)).value_or({});
+  for (const std::string& each : workloads) {
     const auto object = RecordedObject::parse(each);
     if (!object) continue;
     const api::ResourceInfo* resource = api::find_builtin(object->gvk);
-    const bool is_well =
-        resource == nullptr
-            ? co_await is_chart_installed(admin, object->key)
-            : is_ready(object->gvk, co_await admin.get(resource->gvr, object->key), runs_once);
+    const bool is_well = resource == nullptr
+                             ? co_await is_chart_installed(admin, object->key)
+                             : is_ready(object->gvk, co_await admin.get(resource->gvr, object->key),
+                                        ledger.has_succeeded(*object));
     if (!is_well) out.push_back(object->gvk.kind + " " + object->key.str());
   }
   co_return out;

@@ -20,8 +20,7 @@ struct SetStanding {
   api::JsonObject json() const;
 };
 
-// The workloads of the set whose rollouts count, in the form of a record. One that runs once has a
-// further word.
+// The workloads of the set whose rollouts count, in the form of a record.
 std::vector<std::string> workloads_of(const ManifestSet& set);
 // Those that are missing, are not rolled out, cannot start, or have failed.
 rt::Task<std::vector<std::string>> unready_workloads(client::Client& admin,

@@ -159,7 +159,7 @@ rt::Task<Result<void>> SourceFollower::lead(SourceState state, SiteValues values
   Result<void> outcome = ok();
   if (!state.revisions.empty()) outcome = co_await attempt(state, Revision{state.current()}, values);
   MK_CO_TRY(co_await follow_offer(state, values));
-  co_await reconciler_.review_kept();
+  co_await reconciler_.review();
   co_await report(state);
   co_return outcome;
 }
@@ -237,7 +237,10 @@ rt::Task<Result<Obstacle>> SourceFollower::prepare(const SourceState& state, con
   if (id == state.current() && set.values.digest() == state.values) co_return Obstacle();
   if (const FileErrors errors = co_await reconciler_.check(set); !errors.empty())
     co_return Obstacle{Kind::kRefused, id, first_error(errors)};
-  const auto pulls = co_await pull_images_of(set, server_.admin, server_.clock, server_.kubelet_of);
+  const auto pulls =
+      co_await pull_images_of(set, server_.admin, server_.clock, server_.kubelet_of, finished_pulls_);
+  // A node may collect an image, so each new attempt asks for all of them.
+  if (!pulls.ok() || pulls->empty()) finished_pulls_.clear();
   if (!pulls.ok())
     co_return Obstacle{Kind::kPulling, id, excerpt(set.values.redact(pulls.error().message())), true};
   if (!pulls->empty()) co_return Obstacle{Kind::kPulling, id, set.values.redact(pulls->front())};
@@ -280,9 +283,7 @@ rt::Task<Result<Obstacle>> SourceFollower::put_in_force(SourceState& state, Revi
       MK_CO_ASSIGN(next.past_runs, co_await reconciler_.past_runs(set));
     }
     next.workloads = workloads_of(set);
-    for (const std::string& past : next.past_runs)
-      std::erase_if(next.workloads,
-                    [&past](const std::string& each) { return each.starts_with(past + " "); });
+    for (const std::string& past : next.past_runs) std::erase(next.workloads, past);
     next.other_files = set.other_files();
     next.values = values.digest();
     next.values_server = server_.id;

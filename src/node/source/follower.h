@@ -64,6 +64,7 @@ class SourceFollower {
   std::optional<Result<Revision>> offer_;  // what the source had at the last poll that reached it
   std::string tag_;
   Attempts current_, next_;
+  std::set<std::string> finished_pulls_;     // of a revision whose other pulls still run
   std::string watched_;                      // the revision whose workloads are being watched
   rt::MonoTime watched_since_, unready_at_;  // The last is max() once they have been ready for long enough.
   bool has_news_ = false;

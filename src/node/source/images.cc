@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "manifests/ledger.h"
 #include "mk/api/editors/corev1.h"
 #include "mk/api/node_ready.h"
 #include "mk/api/pod_placement.h"
@@ -129,20 +130,23 @@ rt::Task<Result<std::vector<runtime::PushedImage>>> pushed_images(client::Client
   co_return out;
 }
 
-std::vector<api::Object> future_pods(const ManifestSet& set) {
+// A text that is in force starts no new pod.
+std::vector<api::Object> future_pods(const ManifestSet& set, const Ledger& ledger) {
   std::vector<api::Object> out;
   for (const auto& [path, file] : set.files)
     for (const Manifest& each : file.manifests)
-      if (api::Object pod = future_pod(each)) out.push_back(std::move(pod));
+      if (api::Object pod = future_pod(each); pod && !ledger.has(each)) out.push_back(std::move(pod));
   return out;
 }
 
 }  // namespace
 
 rt::Task<Result<std::vector<std::string>>> pull_images_of(const ManifestSet& set, client::Client& admin,
-                                                          rt::Clock& clock, const KubeletOf& kubelet_of) {
+                                                          rt::Clock& clock, const KubeletOf& kubelet_of,
+                                                          std::set<std::string>& finished) {
   std::vector<std::string> running;
-  const std::vector<api::Object> pods = future_pods(set);
+  MK_CO_ASSIGN(const Ledger ledger, co_await Ledger::load(admin));
+  const std::vector<api::Object> pods = future_pods(set, ledger);
   if (pods.empty()) co_return running;
   MK_CO_ASSIGN(const auto pushed, co_await pushed_images(admin));
   MK_CO_ASSIGN(auto nodes, co_await admin.list(api::resources::kNodes, "", client::ListOptions()));
@@ -156,8 +160,12 @@ rt::Task<Result<std::vector<std::string>>> pull_images_of(const ManifestSet& set
       for (const auto& each : images) {
         std::tie(request.image, request.policy) = each;
         const std::string what = fmt::format("{} on node {}", excerpt(request.image), node.name());
+        const std::string pull =
+            fmt::format("{} {} {} {}", node.name(), pod.ns(), request.image, request.policy);
+        if (finished.contains(pull)) continue;
         auto answer = co_await ask_to_pull(clock, kubelet_of, std::string(node.name()), request);
         if (!answer.ok()) co_return std::move(answer).error().wrap(what);
+        if (answer->is_final) finished.insert(pull);
         if (!answer->is_final) running.push_back(what);
         if (running.size() == kPullsAtOnce) co_return running;
       }

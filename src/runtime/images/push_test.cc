@@ -30,7 +30,7 @@ PushedImage store_whole(PushedBlobs& stored, const TestImage& image) {
 
 TEST_CASE("a pushed name matches Docker's and Podman's spelling, and only its own digests") {
   const std::string digest = sha256_digest("index"), other = sha256_digest("other");
-  const std::vector<PushedImage> images{{"docker.io/library/notes:latest", {digest}}};
+  const std::vector<PushedImage> images{{{.manifests = {digest}}, "docker.io/library/notes:latest"}};
   const auto resolve = [&images](const std::string& name) {
     return resolve_pushed(images, parse_reference(name).value()).value_or("");
   };

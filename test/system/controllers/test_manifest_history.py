@@ -30,6 +30,12 @@ def job(name: str, word: str = "", **spec: Any) -> Any:
     return {"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": name}, "spec": {"template": template} | spec}
 
 
+def script_job(name: str, script: str, **spec: Any) -> Any:
+    out = job(name, backoffLimit=0, **spec)
+    out["spec"]["template"]["spec"]["containers"][0]["command"] = ["sh", "-c", script]
+    return out
+
+
 def text_of(*objects: Any) -> str:
     return "\n---\n".join(map(json.dumps, objects)) + "\n"
 
@@ -144,6 +150,52 @@ class SourceHistory(unittest.TestCase):
         seen = wait_standing(site, first, "not run again")
         self.assertRegex(seen["notes"][-1], "default/seed.*default/migrate.*default/other")
         self.assertEqual([each["metadata"]["uid"] for each in site.api.get(JOBS.rstrip("/"))["items"]], [second_run])
+
+    def test_a_job_that_has_not_succeeded_is_neither_lost_nor_healthy(self) -> None:
+        site, git = self.start("outcomes", agent=True)
+        site.start().import_images(site.host, site.data)
+
+        def words() -> list[str]:
+            return [each["spec"]["containers"][0]["command"][-1] for each in site.pods("default")]
+
+        old = git.publish({"a.yaml": [script_job("service", "serve # 1")]})
+        wait_standing(site, old)
+        stuck = job("migrate")
+        stuck["spec"]["template"]["spec"]["containers"][0]["envFrom"] = [{"secretRef": {"name": "key"}}]
+        new = git.publish({"a.yaml": [script_job("service", "serve # 2"), stuck]})
+        wait_standing(site, new, healthy=False)
+        self.assertNotIn("serve # 1", words())
+        shell(site, "mk source hold " + old)
+        wait_standing(site, old, "held at")
+        site.clock.hurry(lambda: words() == ["serve # 1"], 30, "the earlier service alone")
+        site.mk_kubectl("create", "secret", "generic", "key")
+        shell(site, "mk source release")
+        wait_standing(site, new)
+        site.mk_kubectl("wait", "job/migrate", "--for=condition=Complete")
+
+        failing = script_job("migrate", "exit 1", ttlSecondsAfterFinished=0)
+        revision = git.publish({"a.yaml": [failing]})
+        wait_standing(site, revision, healthy=False)
+        site.mk_kubectl("wait", "job/migrate", "--for=condition=Failed")
+        site.mk_kubectl("delete", "job", "migrate")
+        self.assertEqual(standing(site)["unready"], ["Job default/migrate"])
+        failing["metadata"]["labels"] = {"attempt": "2"}
+        wait_standing(site, git.publish({"a.yaml": [failing]}), healthy=False)
+        self.assertTrue(exists(site, JOBS + "migrate"))
+
+    def test_a_value_that_only_the_cluster_has_survives_each_revision(self) -> None:
+        site, git = self.start("values")
+
+        def run(*objects: Any) -> dict[str, bytes]:
+            wait_standing(site, git.publish({"a.yaml": [config("a"), *objects]}))
+            return {name: base64.b64decode(value) for name, value in site.api.get(SECRET)["data"].items()}
+
+        site.start()
+        run(core("Secret", "key", stringData={"k": "changeme", "old": "1"}))
+        site.mk_kubectl("patch", "secret", "key", "-p", '{"stringData": {"k": "real"}}')
+        self.assertEqual(run(core("Secret", "key", stringData={"k": "changeme", "new": "2"})), {"k": b"real", "new": b"2"})
+        self.assertIn("live values", site.wait_finding("ManifestObjectsKept")["what"])
+        self.assertEqual(run()["k"], b"real")
 
     def test_a_revision_that_is_incomplete_or_cannot_be_applied_changes_nothing(self) -> None:
         site, git = self.start("refusals")

@@ -122,6 +122,11 @@ class Push(unittest.TestCase):
         self.assertEqual(version_of(cluster, "reverted", "reused"), "good")
         images(cluster, "revert", "reused", bad.digest[7:19])
         self.assertEqual(version_of(cluster, "chosen", "reused"), "bad")
+        for word in ("working", "broken", "worse"):
+            push(cluster, image("localhost/reused:latest", word))
+        for _ in range(2):
+            images(cluster, "revert", "reused")
+        self.assertEqual(version_of(cluster, "twice", "reused"), "working")
 
     def test_a_push_hides_an_import_and_a_used_name_is_not_removed(self) -> None:
         cluster, space, name = self.cluster, self.cluster.namespace(), "registry.example/till:v1"
