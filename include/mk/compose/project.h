@@ -95,6 +95,7 @@ struct Project {
   std::vector<Service> services;   // Each comes after those that it depends on.
   std::set<std::string> inactive;  // the services of the other profiles
   std::set<std::string> internal_networks;
+  std::set<std::string> unset_variables;
   std::vector<std::string> notes;  // about harmless keys that have no effect
 
   // Whether another service waits for this one to reach the condition.

@@ -19,29 +19,11 @@ class Rollout {
  public:
   explicit Rollout(const RolloutInputs& inputs) : in_(inputs) {}
 
-  // A Secret's version stands for its content, of which a digest would tell too much. A running container
-  // keeps its variables and its files, so the new content waits for the new pod.
+  // An old pod may restart before its service's turn has come, so the Secrets wait for that turn too.
   Result<void> prepare(const Unit& unit) {
-    pki::Sha256 digest;
-    // A Job and a Deployment have their pods at the same place, so one editor serves both.
-    const auto common = api::view_of<api::appsv1::Deployment>(unit.workload);
-    digest.update(unit.workload.kind() == "Job" ? common.spec().json() : common.spec().template_().json());
     for (const api::Object& each : unit.network) MK_TRY(in_.space.apply(each, Space::Effect::kStored));
-    for (const api::Object& each : unit.secrets) {
-      MK_ASSIGN(const api::Object stored, in_.space.apply(each, Space::Effect::kStored));
-      digest.update(fmt::format("{} {} ", stored.uid(), stored.resource_version()));
-    }
-    for (const auto& [name, dependency] : unit.service->dependencies)
-      if (dependency.restarts) digest.update(revision_of(steps_.at(name).workload));
-    // A tag may have come to mean another image.
-    digest.update(in_.image_ids.at(unit.service->name));
-    api::Draft<api::appsv1::Deployment> draft(common);
-    draft.metadata().annotations()[kOriginAnnotation].set(in_.origin);
-    draft.spec().template_().metadata().annotations()[kRevisionAnnotation].set(digest.hex().substr(0, 16));
-    Step& step = steps_[unit.service->name] = {unit.service, draft.finish()};
-    const auto before = std::ranges::find_if(
-        in_.present, [&unit](const api::Object& each) { return title_of(each) == title_of(unit.workload); });
-    if (before != in_.present.end()) step.before = *before;
+    MK_ASSIGN(api::Object workload, with_revision(unit, Space::Effect::kDryRun));
+    steps_[unit.service->name] = {&unit, unit.service, std::move(workload), find_present(unit.workload)};
     return ok();
   }
 
@@ -61,6 +43,7 @@ class Rollout {
 
  private:
   struct Step {
+    const Unit* unit = nullptr;
     const Service* service = nullptr;
     api::Object workload;
     api::Object before = {}, stored = {};  // `stored` is absent until the step has begun.
@@ -69,6 +52,35 @@ class Rollout {
 
     bool is_changed() const { return !before || revision_of(before) != revision_of(workload); }
   };
+
+  api::Object find_present(const api::Object& wanted) const {
+    const auto found = std::ranges::find(in_.present, title_of(wanted), title_of);
+    return found == in_.present.end() ? api::Object() : *found;
+  }
+
+  // Applies the Secrets. A Secret's version stands for its content, of which a digest would tell too much.
+  Result<api::Object> with_revision(const Unit& unit, Space::Effect effect) const {
+    pki::Sha256 digest;
+    // A Job and a Deployment have their pods at the same place, so one editor serves both.
+    const auto common = api::view_of<api::appsv1::Deployment>(unit.workload);
+    digest.update(unit.workload.kind() == "Job" ? common.spec().json() : common.spec().template_().json());
+    for (const api::Object& each : unit.secrets) {
+      MK_ASSIGN(const api::Object stored, in_.space.apply(each, effect));
+      digest.update(fmt::format("{} {} ", stored.uid(), stored.resource_version()));
+      // A dry run gives no new version.
+      if (effect == Space::Effect::kDryRun &&
+          values_of_secret(stored) != values_of_secret(find_present(each)))
+        digest.update("changed");
+    }
+    for (const auto& [name, dependency] : unit.service->dependencies)
+      if (dependency.restarts) digest.update(revision_of(steps_.at(name).workload));
+    // A tag may have come to mean another image.
+    digest.update(in_.image_ids.at(unit.service->name));
+    api::Draft<api::appsv1::Deployment> draft(common);
+    draft.metadata().annotations()[kOriginAnnotation].set(in_.origin);
+    draft.spec().template_().metadata().annotations()[kRevisionAnnotation].set(digest.hex().substr(0, 16));
+    return draft.finish();
+  }
 
   bool is_settled(const Step& step) const {
     if (!step.stored) return false;
@@ -100,6 +112,7 @@ class Rollout {
 
   Result<void> start(Step& step) {
     const bool is_job = step.workload.kind() == "Job";
+    MK_ASSIGN(step.workload, with_revision(*step.unit, Space::Effect::kStored));
     // The pods of a Job cannot be changed.
     if (is_job && step.before && must_run_again(step))
       MK_TRY(in_.space.remove({std::exchange(step.before, {})}));

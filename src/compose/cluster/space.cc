@@ -168,6 +168,13 @@ Result<void> Space::remove(const std::vector<api::Object>& objects) const {
   return ok();
 }
 
+Values values_of_secret(const api::Object& secret) {
+  Values out;
+  if (!secret) return out;
+  for (const auto& [key, text] : api::corev1::Secret(secret).data()) out.emplace(key, text);
+  return out;
+}
+
 bool is_workload(const api::Object& object) {
   return object.kind() == "Deployment" || object.kind() == "Job";
 }

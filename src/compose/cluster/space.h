@@ -43,6 +43,7 @@ class Space {
   const std::string label_;
 };
 
+Values values_of_secret(const api::Object& secret);  // in base64; it may be absent
 bool is_workload(const api::Object& object);
 std::string title_of(const api::Object& object);  // "deployment/web"
 

@@ -85,11 +85,12 @@ class TakeoverPlanner {
       if (is_here() && !in_.is_running)
         MK_TRY(refuse_unless_left(
             program, failure + "\nIt may have data of the project. Start it, or run the command as root"));
+    if (!is_here()) MK_TRY(check_engines_of_node());
     for (const EngineContainer& container : in_.engines.containers)
       MK_TRY(container.project == in_.project.name ? add_container(container) : check_stranger(container));
     for (const Claim& claim : in_.claims) {
       if (!claim.volume.empty()) MK_TRY(add_volume(claim));
-      if (!claim.directory.empty() && !claim.exists) MK_TRY(check_directory(claim));
+      if (is_here() && !claim.directory.empty() && !claim.exists) MK_TRY(check_directory(claim));
     }
     MK_TRY(check_copies_can_end());
     if (!out_.retired.empty() && !in_.options.takes_over)
@@ -119,6 +120,26 @@ class TakeoverPlanner {
   Result<void> refuse_unless_left(const std::string& name, const std::string& why) const {
     return is_left(name) ? ok()
                          : conflict(fmt::format("{}. To go on without it, add --leave-behind {}", why, name));
+  }
+
+  // Only a command on the node can ask its engines which directories and volumes they use.
+  Result<void> check_engines_of_node() const {
+    const auto may_be_shared = [this](const Claim& claim) {
+      return (!claim.volume.empty() || !claim.directory.empty()) && (!claim.exists || !in_.is_running);
+    };
+    if (std::ranges::none_of(in_.claims, may_be_shared)) return ok();
+    bool has_engine =
+        std::ranges::any_of(in_.home.volumes, [](const auto& each) { return !each.second.records.empty(); });
+    for (const char* path :
+         {"/run/docker.pid", "/etc/docker/daemon.json", "/var/lib/docker/containers", "/var/snap/docker",
+          "/var/lib/containers/storage/volumes", "/var/lib/containers/storage/overlay-containers"}) {
+      MK_ASSIGN(const auto facts, in_.home.site.examine(path));
+      has_engine |= facts.has_files;
+    }
+    if (!has_engine) return ok();
+    return refuse_unless_left("docker",
+                              "Docker or Podman on the node may have data of the project, or use its "
+                              "directories; run the command there");
   }
 
   const DockerRecord* find_record(const std::string& claim, const std::string& path) const {
@@ -179,7 +200,9 @@ class TakeoverPlanner {
   }
 
   Result<void> add_image(const EngineContainer& container, const Service& service) {
-    if (service.build || !names_same_image(container.image, service.image) ||
+    const bool is_updated =
+        service.pull_policy == "Always" || (in_.options.pulls && service.pull_policy != "Never");
+    if (is_updated || service.build || !names_same_image(container.image, service.image) ||
         service.image.find('@') != std::string::npos)
       return ok();
     std::vector<std::string> ids = in_.space.access.ids_of_image(container.image);
@@ -372,12 +395,6 @@ class TakeoverPlanner {
   }
 
   Result<void> check_directory(const Claim& claim) const {
-    if (!is_here()) {
-      MK_ASSIGN(const auto docker, in_.home.site.examine("/var/lib/docker/containers"));
-      if (!docker.has_files) return ok();
-      return conflict(fmt::format("{}: a container of Docker on the node may use {}; run the command there",
-                                  claim.place, claim.directory));
-    }
     const std::string caller = home_of_caller();
     const bool is_in_home = !caller.empty() && lies_within(claim.directory, in_.project.home);
     const std::string theirs = path_from(caller, shown_from(in_.project.home, claim.directory));

@@ -1,5 +1,8 @@
+#include <fcntl.h>
 #include <fmt/core.h>
+#include <sys/file.h>
 #include <sys/utsname.h>
+#include <unistd.h>
 
 #include <algorithm>
 
@@ -11,6 +14,9 @@
 #include "mk/api/volume_matching.h"
 #include "mk/base/real_path.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
+#include "mk/base/sys_error.h"
+#include "mk/base/unique_fd.h"
 
 namespace mk::compose {
 namespace {
@@ -115,6 +121,38 @@ Result<void> validate(const Space& space, const Manifests& manifests) {
   return ok();
 }
 
+// A checkout may lack its .env, and the Secret may then have the only copy of a password.
+Result<void> check_no_value_is_blanked(const Space& space, const Project& project,
+                                       const Manifests& manifests) {
+  if (project.unset_variables.empty()) return ok();
+  for (const Unit& unit : manifests.units)
+    for (const api::Object& secret : unit.secrets) {
+      MK_ASSIGN(const api::Object present, space.find(api::resources::kSecrets, secret.name()));
+      MK_ASSIGN(const api::Object next, space.apply(secret, Space::Effect::kDryRun));
+      Values before = values_of_secret(present);
+      for (const auto& [key, value] : values_of_secret(next))
+        if (value.empty() && !before[key].empty())
+          return Error(
+              Reason::kConflict,
+              fmt::format(
+                  "{}: this would erase {} in {}. Set the variables {} in .env, or set them to nothing there",
+                  unit.service->place, key, title_of(secret),
+                  join({project.unset_variables.begin(), project.unset_variables.end()}, ", ")));
+    }
+  return ok();
+}
+
+// Only root copies Docker's volumes, and two commands must not copy the same one.
+Result<UniqueFd> lock_project(const Space& space) {
+  if (::geteuid() != 0) return UniqueFd();
+  const std::string path = fmt::format("/run/mk-compose-{}.lock", space.name);
+  UniqueFd file(sys::open(path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600));
+  if (!file) return sys_error("create", path);
+  if (::flock(file.get(), LOCK_EX | LOCK_NB) != 0)
+    return Error(Reason::kConflict, "another `mk compose up` works on the project; let it end first");
+  return file;
+}
+
 // Other services may name the image that one of them builds.
 Result<void> build_images(const Access& access, const Engines& engines, const UpOptions& options,
                           Project& project) {
@@ -204,6 +242,7 @@ void say_addresses(const Access& access, const Project& project, const api::Obje
 
 Result<void> bring_up(const Access& access, Project project, const UpOptions& options) {
   const Space space(access, project.name);
+  MK_ASSIGN(const UniqueFd lock, lock_project(space));
   MK_TRY(check_namespace(space, project));
   MK_ASSIGN(const Home home, find_home(space, options.node));
   MK_ASSIGN(Manifests manifests, make_manifests(project, home.site));
@@ -220,6 +259,7 @@ Result<void> bring_up(const Access& access, Project project, const UpOptions& op
   MK_ASSIGN(const Takeover takeover, plan_takeover(inputs));
   MK_TRY(space.apply(manifests.space, Space::Effect::kStored));
   MK_TRY(validate(space, manifests));
+  MK_TRY(check_no_value_is_blanked(space, project, manifests));
 
   // The images come first, so that a failure leaves the old containers running.
   MK_TRY(build_images(access, engines, options, project));
@@ -228,8 +268,11 @@ Result<void> bring_up(const Access& access, Project project, const UpOptions& op
   MK_ASSIGN(manifests, make_manifests(project, home.site));
 
   Result<void> done = arrive(inputs, takeover);
-  // A service that was renamed must end before its successor starts on the same volume.
-  if (done.ok()) done = space.remove(leftovers);
+  // A service that was renamed must end before its successor starts on the same volume. An old pod needs its
+  // Secrets until it is replaced.
+  std::vector<api::Object> early, late;
+  for (const api::Object& each : leftovers) (each.kind() == "Secret" ? late : early).push_back(each);
+  if (done.ok()) done = space.remove(early);
   if (done.ok())
     done = roll_out({space, project, present, std::move(image_ids), origin_of(project), options.timeout},
                     manifests);
@@ -238,6 +281,7 @@ Result<void> bring_up(const Access& access, Project project, const UpOptions& op
                                             "\nDocker's containers are stopped. To go back, run `mk compose "
                                             "down` and `docker compose start`.");
   MK_TRY(done);
+  MK_TRY(space.remove(late));
   access.say(
       fmt::format("The project runs in the namespace {}, on the node {}.", space.name, home.node.name()));
   say_addresses(access, project, home.node);

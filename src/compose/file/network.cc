@@ -112,7 +112,7 @@ bool read_network_definition(Reader& read, const Node& entry) {
                 "mk has only the driver bridge; for an address on the LAN, use `network_mode: host`");
   if (const Node& ipv4 = network["enable_ipv4"]; !read.flag(ipv4, true))
     read.refuse(ipv4, "pods have the address families of the cluster; remove `enable_ipv4`");
-  read.text(network["name"]);
+  read.pass_over(network, {"name"}, "no other project can join the network");
   read.pass_over(network, {"ipam", "enable_ipv6"}, "pods have the addresses of the cluster");
   read.pass_over(network, {"attachable", "labels"});
   const Node& options = read.map(network["driver_opts"]);

@@ -270,8 +270,10 @@ Result<Project> load_project(const Sources& sources) {
   TreeLoader loader(setting.variables, setting.interpolator, sources.working_directory);
   MK_ASSIGN(const Node root, loader.load(setting.files, setting.directory));
   Reader read(root, setting.variables, setting.interpolator);
-  for (const auto& [name, place] : loader.unset_variables())
+  for (const auto& [name, place] : loader.unset_variables()) {
     read.note(place, fmt::format("the variable {} is not set, so it is empty", name));
+    out.unset_variables.insert(name);
+  }
   for (const char* key : {"name", "version"}) read.text(root[key]);
   for (const char* key : {"volumes", "networks", "secrets", "configs"}) read.map(root[key]);
   std::vector<std::string> profiles = sources.profiles;

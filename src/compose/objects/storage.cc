@@ -192,12 +192,23 @@ class StoragePlanner {
     return ok();
   }
 
+  bool is_written_by_other(const Mount& mount) const {
+    const auto writes_there = [&mount](const Mount& other) {
+      if (&other == &mount || other.kind != Mount::Kind::kBind || other.is_read_only) return false;
+      return lies_within(other.source, mount.source) || lies_within(mount.source, other.source);
+    };
+    return std::ranges::any_of(project_.services, [&](const Service& each) {
+      return std::ranges::any_of(each.mounts, writes_there);
+    });
+  }
+
   // The pods cannot mount the path itself: it is on another machine, or its data has moved into `holder`.
   void place_from_elsewhere(const Mount& mount, const Claim* holder) {
     const bool has_data = has_local_data(mount.source);
     const auto files = has_data ? read_local_files(mount.source) : std::nullopt;
     const std::string shown = shown_from(project_.directory, mount.source);
-    if (files && !files->empty() && (mount.is_read_only || is_text_file(*files))) {
+    const bool is_shared = holder != nullptr && is_written_by_other(mount);
+    if (files && !files->empty() && !is_shared && (mount.is_read_only || is_text_file(*files))) {
       out_.backings[&mount] = {Backing::Kind::kCopy, "", "", *files};
       if (!mount.is_read_only) note(mount, fmt::format("the service gets a read-only copy of {}", shown));
     } else if (has_data && holder == nullptr) {

@@ -52,8 +52,9 @@ Result<void> turn_into_tmpfs(corev1::Pod pod, corev1::Container container, const
                              ContainerConfig& config) {
   for (const auto& [path, given] : options.tmpfs) {
     Mount* mount = find_mount_at(config, path);
-    if (mount == nullptr || volume_mounted_at(pod, container, path).empty_dir().medium().text() != "Memory")
-      return refuse_option(fmt::format("{} is no emptyDir in memory", path));
+    const auto source = volume_mounted_at(pod, container, path).empty_dir();
+    if (mount == nullptr || source.medium().text() != "Memory" || source.size_limit())
+      return refuse_option(fmt::format("{} is no emptyDir in memory without a sizeLimit", path));
     *mount = Mount("tmpfs", path, false);
     mount->type = "tmpfs";
     mount->options = {"noexec", "nosuid", "nodev"};
@@ -129,6 +130,11 @@ api::Object with_image_volumes(const api::Object& pod, std::string_view containe
 Result<void> apply_docker_options(const PodContext& context, corev1::Pod pod, const docker::Options& options,
                                   const Variables& variables, ContainerConfig& config) {
   const corev1::Container container = find_container_spec(pod, config.name);
+  // The options name a mount by its path, which must not lead to two volumes.
+  std::set<std::string> paths;
+  for (const auto mount : container.volume_mounts())
+    if (!paths.insert(api::places::normal_path(fmt::format("/{}", mount.mount_path()))).second)
+      return refuse_option(fmt::format("two volumes are mounted at {}", mount.mount_path()));
   MK_TRY(turn_into_devices(pod, container, options, config));
   MK_TRY(turn_into_tmpfs(pod, container, options, config));
   MK_TRY(mark_filled(pod, container, options, config));

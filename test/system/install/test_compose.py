@@ -10,7 +10,7 @@ import unittest
 
 from lab import fixture
 from lab.backups import CLAIMS, BackupCase, fill_with_odd_files, tree
-from lab.compose import APP, Engine, app_archive, write_project
+from lab.compose import APP, Engine, app_archive, hide_engines, write_project
 from lab.laboratory import tools_image
 from lab.laptop import Laptop
 from lab.manual import shell
@@ -91,9 +91,8 @@ COMPARED = {
 
 class ComposeCase(BackupCase):
     def machine(self, *arguments, **settings):
-        """The machine's own Docker and Podman are hidden."""
         cluster = super().machine(*arguments, **settings)
-        cluster.host.run("mount", "-t", "tmpfs", "engines", "/var/lib")
+        hide_engines(cluster.host)
         return cluster
 
     def project(self, cluster, files, name="shop"):
@@ -231,6 +230,10 @@ class Move(ComposeCase):
         engine.run(f"cd {self.home}; docker-compose up -d")
         self.assertEqual(self.page(cluster), "first\nold\nnew\nstate\nanonymous\n")
         self.assertIn("that the claim database lacks", self.refused(cluster, "up --take-over"))
+        laptop = self.laptop(cluster)
+        write_project(laptop.home / "shop", {
+            "compose.yaml": "{services: {db: {image: APP_IMAGE, volumes: [database:/tmp]}}, volumes: {database: }}"})
+        self.assertIn("--leave-behind docker", laptop.shell("cd shop; ! mk compose up").stderr)
 
         password = shell(cluster, "mk backup password").stdout
         cluster.host.end()
@@ -430,6 +433,7 @@ class Updates(ComposeCase):
         for old, new, message in (
                 ("web: {image: " + APP, "web: {image: absent:1, pull_policy: never", "yaml:5: the node cannot pull absent:1"),
                 ("environment: [WORD]", "mem_limit: 1m, mem_reservation: 2m", "compose.yaml:5: .*must be less than or equal"),
+                ("environment: [WORD]", "environment: ['WORD=${UNSET}']", "this would erase WORD .* UNSET"),
                 ("  web:", "  mine:", "has service/mine, which is not of the project"),
                 ("./settings:/etc/web:ro", "'${UNSET}/settings:/etc/web'", "the node has no /settings"),
                 ("volumes: {data: }", "volumes: {data: {name: mine}}", "the claim shop/mine is not of the project"),
@@ -443,6 +447,8 @@ class Updates(ComposeCase):
         write_project(self.home, {"compose.yaml": "services: {other: {image: APP_IMAGE}}"})
         self.assertIn("this would remove the service", self.refused(cluster, "up"))
         self.assertIn("does not belong to the project", self.refused(cluster, "up -p kube-system"))
+        self.assertIn("another `mk compose up`", self.refusal(cluster, f"cd {first}; flock /run/mk-compose-shop.lock mk compose up"))
+        self.assertEqual(cluster.host.run("stat", "-c", "%a", "/run/mk-compose-shop.lock").stdout, "600\n")
         self.assertIn("has no project default", self.refused(cluster, "down -p default"))
         self.assertEqual(self.pods(cluster), pods)
         self.compose(cluster, "down")
@@ -451,8 +457,13 @@ class Updates(ComposeCase):
     def test_a_service_that_cannot_start_stops_the_command_and_those_that_wait_for_it(self):
         cluster = self.with_app(self.site(None))
         self.project(cluster, SIMPLE)
+        self.edit("  db: {", "  db: {environment: [WORD], ")
+        self.compose(cluster, "up")
         self.edit("echo ran >> /data/runs", "exit 3")
+        self.edit("one", "two", ".env")
         self.assertRegex(self.refused(cluster, "up"), "(?s)prepare: has exited with the code 3.*not started or updated: db")
+        shell(cluster, "kubectl -n shop delete pods -l compose.mk.io/service=db; kubectl -n shop rollout status deployment db")
+        self.assertEqual(self.inside(cluster, "db", "echo $WORD"), "one\n")
         # A host port would hide the program that listens there.
         write_project(self.home, {"compose.yaml": "services: {web: {image: APP_IMAGE, restart: always, ports: ['10250:80']}}"})
         self.assertIn("the port 10250/tcp is in use by mk", self.refused(cluster, "up --timeout 3s"))
@@ -469,8 +480,10 @@ class Elsewhere(ComposeCase):
         laptop.shell("cd shop; mk compose up")
         self.inside(cluster, "web", "echo taken > /photos/first")
         self.edit("a", "b", "settings/a.conf")
+        self.edit("./photos:/photos", "./photos:/photos, ./photos:/shown:ro")
+        write_project(self.home, {"photos/other": "x"})
         laptop.shell("cd shop; mk compose up")
-        self.assertEqual(self.inside(cluster, "web", "cat /etc/web/a.conf /photos/first"), "b\ntaken\n")
+        self.assertEqual(self.inside(cluster, "web", "cat /etc/web/a.conf /shown/first"), "b\ntaken\n")
 
     def test_converted_manifests_wait_for_their_directory(self):
         cluster = self.with_app(self.site(None))
@@ -490,10 +503,11 @@ class Elsewhere(ComposeCase):
         memory = {"volumes": [{"name": "v", "emptyDir": {"medium": "Memory"}}]}
         cases = {"device": {"devices": [{"path": "/seeded"}]}, "tmpfs": {"tmpfs": [{"path": "/seeded", "options": "dev"}]},
                  "ulimit": {"ulimits": [{"name": "rtprio", "soft": 99, "hard": 99}]}, "filled": {"filled": ["/seeded"]},
-                 "user": {"user": "root"}}
+                 "user": {"user": "root"}, "twice": {}}
         for name, options in cases.items():
             user = {} if name == "user" else {"runAsUser": 1000}
-            pod = fixture.pod(name, spec=memory, volumeMounts=[{"name": "v", "mountPath": "/seeded"}],
+            paths = ["/seeded", "/seeded/"] if name == "twice" else ["/seeded"]
+            pod = fixture.pod(name, spec=memory, volumeMounts=[{"name": "v", "mountPath": each} for each in paths],
                               securityContext={"runAsNonRoot": True} | user)
             pod["metadata"]["annotations"] = {"mk.io/as-docker": json.dumps(options)}
             cluster.api.create(f"/api/v1/namespaces/{space}/pods", pod)

@@ -39,6 +39,12 @@ def app_archive(folder: str) -> str:
     return path
 
 
+def hide_engines(host: Any) -> None:
+    """Hides the files of the machine's own Docker and Podman from the host."""
+    for path in ("/var/lib", "/etc/docker", "/var/snap"):
+        host.run("sh", "-c", f"[ ! -d {path} ] || mount -t tmpfs engines {path}")
+
+
 class Engine:
     """It runs beside the cluster's server, whose shell then has `docker` and `docker-compose`."""
 
@@ -48,8 +54,7 @@ class Engine:
         self.socket = "unix:///run/engine.sock"
         shell(cluster, "true")
         # The machine's own Docker must see nothing of this one.
-        for path in ("/var/lib", "/etc/docker"):
-            host.run("sh", "-c", f"[ ! -d {path} ] || mount -t tmpfs docker {path}")
+        hide_engines(host)
         host.start(str(self.folder / "engine.log"), programs.need("dockerd"), "--data-root", str(self.folder / "docker"),
                    "--host", self.socket, "--cgroup-parent", host.cgroup, "--exec-opt", "native.cgroupdriver=cgroupfs")
         self.install("docker", ["env", "DOCKER_HOST=" + self.socket, programs.need("docker")])

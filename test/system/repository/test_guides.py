@@ -21,6 +21,7 @@ from lab import fixture, https
 from lab.alerts import Inbox
 from lab.backups import BackupCase
 from lab.cluster import PORT, Agent, Cluster, must_be_ready, tail
+from lab.compose import hide_engines
 from lab.gateway import GROUP, certificate_secret
 from lab.laboratory import tools_image, tools_layer
 from lab.laptop import Laptop
@@ -266,6 +267,7 @@ class FromCompose(GuideCase):
         """/dev/null stands for the sensor, and the image of the database has Debian's Redis."""
         _, start = page_blocks("from-compose.md")  # install/test_compose.py runs the move.
         cluster = self.server()
+        hide_engines(cluster.host)
         cluster.start().wait_ready(cluster.host.name)
         layer = tools_layer()
         for name in ("redis-server", "redis-cli"):
