@@ -282,7 +282,7 @@ Result<runtime::PushedImage> revert_pushed_name(const KubeconfigChoice& kubeconf
                              id.empty() ? "" : " " + id));
   Pusher pusher;
   MK_TRY(pusher.connect(kubeconfig));
-  return pusher.give_name(version->manifests, image->image, true);
+  return pusher.give_name(version->manifests, image->image, id.empty());
 }
 
 Result<std::vector<runtime::PushedImage>> list_pushed_images(const KubeconfigChoice& kubeconfig,

@@ -122,23 +122,17 @@ Result<void> validate(const Space& space, const Manifests& manifests) {
 }
 
 // A checkout may lack its .env, and the Secret may then have the only copy of a password.
-Result<void> check_no_value_is_blanked(const Space& space, const Project& project,
-                                       const Manifests& manifests) {
+Result<void> check_no_value_is_blanked(const Space& space, const Project& project) {
   if (project.unset_variables.empty()) return ok();
-  for (const Unit& unit : manifests.units)
-    for (const api::Object& secret : unit.secrets) {
-      MK_ASSIGN(const api::Object present, space.find(api::resources::kSecrets, secret.name()));
-      MK_ASSIGN(const api::Object next, space.apply(secret, Space::Effect::kDryRun));
-      Values before = values_of_secret(present);
-      for (const auto& [key, value] : values_of_secret(next))
-        if (value.empty() && !before[key].empty())
-          return Error(
-              Reason::kConflict,
-              fmt::format(
-                  "{}: this would erase {} in {}. Set the variables {} in .env, or set them to nothing there",
-                  unit.service->place, key, title_of(secret),
-                  join({project.unset_variables.begin(), project.unset_variables.end()}, ", ")));
-    }
+  const std::string unset = join({project.unset_variables.begin(), project.unset_variables.end()}, ", ");
+  for (const Service& service : project.services) {
+    MK_ASSIGN(const api::Object present, space.find(api::resources::kSecrets, variables_secret(service)));
+    for (const auto& [name, before] : values_of_secret(present))
+      if (!before.empty() && service.environment.contains(name) && service.environment.at(name).empty())
+        return Error(Reason::kConflict,
+                     fmt::format("{}: this would erase {} in {}. Set {} in .env, if only to nothing",
+                                 service.place, name, title_of(present), unset));
+  }
   return ok();
 }
 
@@ -259,7 +253,7 @@ Result<void> bring_up(const Access& access, Project project, const UpOptions& op
   MK_ASSIGN(const Takeover takeover, plan_takeover(inputs));
   MK_TRY(space.apply(manifests.space, Space::Effect::kStored));
   MK_TRY(validate(space, manifests));
-  MK_TRY(check_no_value_is_blanked(space, project, manifests));
+  MK_TRY(check_no_value_is_blanked(space, project));
 
   // The images come first, so that a failure leaves the old containers running.
   MK_TRY(build_images(access, engines, options, project));

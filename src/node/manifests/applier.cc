@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "manifests/pruning.h"
 #include "manifests/single_run.h"
 #include "mk/api/views/corev1.h"
 #include "mk/registry/workloads.h"
@@ -28,6 +29,16 @@ bool may_be_operator(const Manifest& manifest) {
            return kind.resource == resource->gvr &&
                   !kind.pod_template(api::Object(manifest.object)).spec().service_account_name().empty();
          });
+}
+
+// The cluster may have the only copy of what somebody else has put into a Secret, so no manifest replaces it.
+Manifest without_foreign_values(Manifest secret, const api::Object& live) {
+  const api::Object wanted(secret.object);
+  const auto values = api::corev1::Secret(wanted).data(), present = api::corev1::Secret(live).data();
+  for (const std::string& key : foreign_keys(live))
+    if (values.contains(key) && present.contains(key) && values[key] != present[key])
+      secret.object.at("data").as_object().erase(key);
+  return secret;
 }
 
 Error about(const Manifest& manifest, Error error) {
@@ -166,10 +177,6 @@ bool Applier::has_run(const Manifest& manifest, const api::Object& live) const {
   return !live || state_of_run(manifest.gvk, live) != RunState::kUnfinished;
 }
 
-rt::Task<bool> Applier::has_run(const Manifest& manifest) {
-  co_return has_run(manifest, (co_await find(manifest)).value_or({}));
-}
-
 // The pods of an unfinished Job end before those of its successor start.
 rt::Task<Result<void>> Applier::remove_run(const Manifest& manifest, api::Object live) {
   const bool is_unfinished = state_of_run(manifest.gvk, live) == RunState::kUnfinished;
@@ -204,21 +211,11 @@ rt::Task<bool> Applier::watch_run(const Manifest& manifest) {
   co_return *live && !(co_await record_run(admin_, ledger_, manifest, *live)).ok();
 }
 
-// The owner may have put the only copy of a key into a Secret, so a change to one value leaves the others.
-Manifest Applier::with_live_values(Manifest secret, const api::Object& live) const {
-  const api::Object wanted(secret.object);
-  const auto present = api::corev1::Secret(live).data();
-  for (const auto& [key, value] : api::corev1::Secret(wanted).data())
-    if (present.contains(key) && ledger_.has_value(secret, key, value))
-      secret.object.at("data").at(key) = api::text(present[key]);
-  return secret;
-}
-
 rt::Task<Result<void>> Applier::write(const Manifest& manifest) {
   MK_CO_ASSIGN(const api::Object live, co_await find(manifest));
   if (manifest.runs_once) co_return co_await run_once(manifest, live);
   if (live && ledger_.has(manifest)) co_return ok();
-  const Manifest sent = live && manifest.is_secret() ? with_live_values(manifest, live) : manifest;
+  const Manifest sent = live && manifest.is_secret() ? without_foreign_values(manifest, live) : manifest;
   MK_CO_TRY(co_await send(sent, Mode::kWrite));
   ledger_.add(manifest);
   co_return ok();

@@ -24,9 +24,7 @@ class Applier {
   rt::Task<Result<void>> apply(const Manifest& manifest);
   // Whether somebody has given a field of the manifest another value.
   rt::Task<bool> differs(const Manifest& manifest);
-  // For a manifest that runs once: whether apply() leaves it out.
-  rt::Task<bool> has_run(const Manifest& manifest);
-  // Records the success of such a manifest's object. Returns whether the caller must look again later.
+  // Records the success of an object that runs once. Returns whether the caller must look again later.
   rt::Task<bool> watch_run(const Manifest& manifest);
 
  private:
@@ -39,7 +37,6 @@ class Applier {
   rt::Task<Result<void>> run_once(const Manifest& manifest, api::Object live);
   rt::Task<Result<void>> remove_run(const Manifest& manifest, api::Object live);
   bool has_run(const Manifest& manifest, const api::Object& live) const;
-  Manifest with_live_values(Manifest secret, const api::Object& live) const;
   bool may_change_definition(const api::Gvk& gvk) const;
   bool is_conclusive(const Manifest& manifest, const Error& error, Mode mode) const;
 

@@ -28,8 +28,8 @@ auto latest_of(auto& texts) {
   return std::ranges::max_element(texts, {}, [](const auto& each) { return each.second.run; });
 }
 
-std::string value_digest(std::string_view key, std::string_view value) {
-  return short_digest(fmt::format("{}={}", key, value));
+bool is_same_work(const std::string& digest, const std::string& other) {
+  return digest.substr(0, kShortDigestDigits) == other.substr(0, kShortDigestDigits);
 }
 
 }  // namespace
@@ -81,35 +81,28 @@ const Ledger::Texts& Ledger::texts_of(const RecordedObject& object) const {
 }
 
 bool Ledger::has(const Manifest& manifest) const {
-  return texts_of(object_of(manifest)).contains(manifest.digest);
+  return texts_of(object_of(manifest)).contains(manifest.digest) || has_succeeded(manifest);
 }
 
 bool Ledger::is_latest(const Manifest& manifest) const {
-  return has(manifest) && latest_of(texts_of(object_of(manifest)))->first == manifest.digest;
-}
-
-bool Ledger::has_value(const Manifest& secret, std::string_view key, std::string_view value) const {
-  return texts_of(object_of(secret)).contains(value_digest(key, value));
+  return has(manifest) && is_same_work(latest_of(texts_of(object_of(manifest)))->first, manifest.digest);
 }
 
 void Ledger::add(const Manifest& manifest) {
   if (manifest.runs_once) return add_run(manifest, manifest.digest);
-  Texts& texts = objects_[ledger_id(object_of(manifest))] = {{manifest.digest, {}}};
-  if (!manifest.is_secret()) return;
-  const api::Object secret(manifest.object);
-  for (const auto& [key, value] : api::corev1::Secret(secret).data()) texts[value_digest(key, value)] = {};
+  objects_[ledger_id(object_of(manifest))] = {{manifest.digest, {}}};
 }
 
 void Ledger::add_run(const Manifest& manifest, const std::string& digest) {
-  objects_[ledger_id(object_of(manifest))][digest].run = ++last_run_;
-}
-
-void Ledger::forget(const RecordedObject& object) {
-  objects_.erase(ledger_id(object));
+  Texts& texts = objects_[ledger_id(object_of(manifest))];
+  std::erase_if(texts, [&digest](const auto& each) { return is_same_work(each.first, digest); });
+  texts[digest].run = ++last_run_;
 }
 
 bool Ledger::has_succeeded(const Manifest& manifest) const {
-  return has(manifest) && texts_of(object_of(manifest)).at(manifest.digest).has_succeeded;
+  return std::ranges::any_of(texts_of(object_of(manifest)), [&manifest](const auto& each) {
+    return each.second.has_succeeded && is_same_work(each.first, manifest.digest);
+  });
 }
 
 bool Ledger::has_succeeded(const RecordedObject& object) const {
@@ -138,7 +131,7 @@ void Ledger::trim(const ManifestSet& set, const Records& records) {
   std::multimap<std::int64_t, std::pair<Texts*, std::string>> former;
   for (auto& [id, texts] : objects_)
     for (const auto& [digest, text] : texts)
-      if (!known.contains(id) || (text.run != 0 && latest_of(texts)->first != digest))
+      if (!known.contains(id) || latest_of(texts)->first != digest)
         former.emplace(text.run, std::pair(&texts, digest));
   for (std::size_t left = former.size(); const auto& [run, place] : former)
     if (left-- > kFormerRunsMax || run == 0) place.first->erase(place.second);

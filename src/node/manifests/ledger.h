@@ -9,22 +9,20 @@
 
 namespace mk::node {
 
-// Which texts of which objects have been applied: the last one of an ordinary object, and each one of an
-// object that runs once. It is the Secret kube-system/mk-manifests, because a digest lets its reader test
-// guesses of a password.
+// Which texts of which objects have been applied: the last one of an ordinary object, and the last one for
+// each pod template of an object that runs once. It is the Secret kube-system/mk-manifests, because a digest
+// lets its reader test guesses of a password.
 class Ledger {
  public:
   static rt::Task<Result<Ledger>> load(client::Client& admin);
   // Writes only the changes, because each server has a directory of its own.
   rt::Task<Result<void>> save(client::Client& admin);
 
+  // A run that has succeeded counts for each text with its pod template.
   bool has(const Manifest& manifest) const;
   bool is_latest(const Manifest& manifest) const;
-  // Whether the Secret had this value for the key when it was last applied.
-  bool has_value(const Manifest& secret, std::string_view key, std::string_view value) const;
   void add(const Manifest& manifest);
   void add_run(const Manifest& manifest, const std::string& digest);
-  void forget(const RecordedObject& object);
 
   bool has_succeeded(const Manifest& manifest) const;
   // These concern the latest run of the object.

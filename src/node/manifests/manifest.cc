@@ -69,6 +69,8 @@ Result<void> add(const Json& written, const SiteValues& values, std::vector<Mani
   if (manifest.is_secret()) move_string_data(object.as_object());
   manifest.runs_once = runs_once(manifest.gvk, object);
   manifest.digest = short_digest(canonical_text(manifest.runs_once ? written : object));
+  const Json* work = api::find(written, manifest.gvk.kind == "Job" ? "spec.template" : "spec");
+  if (manifest.runs_once && work != nullptr) manifest.digest.insert(0, short_digest(canonical_text(*work)));
   out.push_back(std::move(manifest));
   return ok();
 }
@@ -179,8 +181,7 @@ std::string revision_of(const SetFiles& files) {
 }
 
 std::string short_digest(std::string_view text) {
-  constexpr std::size_t kDigits = 16;
-  return pki::sha256_hex(text).substr(0, kDigits);
+  return pki::sha256_hex(text).substr(0, kShortDigestDigits);
 }
 
 std::vector<std::string> ManifestSet::other_files() const {

@@ -25,6 +25,7 @@ void erase_skipped(SetFiles& files);
 // Equal files have the same revision on each site, however they have come there.
 std::string revision_of(const SetFiles& files);
 
+inline constexpr std::size_t kShortDigestDigits = 16;
 std::string short_digest(std::string_view text);
 
 // An object as somebody wants it.
@@ -32,7 +33,8 @@ struct Manifest {
   api::Gvk gvk;
   api::Key key;  // as written: no namespace may mean "default"
   api::Json object;
-  // A Job, or a Pod that can end. Its digest leaves out the site's values, so a new password does not run it.
+  // A Job, or a Pod that can end. Its digest leaves out the site's values, so a new password does not run it,
+  // and begins with the short digest of its pod template.
   bool runs_once = false;
   std::string digest = {};
 

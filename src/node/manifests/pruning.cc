@@ -72,6 +72,20 @@ AdviceStep step_on(const char* pattern, const std::string& recorded) {
 
 }  // namespace
 
+std::set<std::string> foreign_keys(const api::Object& secret) {
+  std::set<std::string> own, others;
+  for (const auto each : api::AnyObject(secret).metadata().managed_fields()) {
+    const api::Json fields = each.fields_v1() ? each.fields_v1().parse() : api::Json();
+    const api::Json* data = fields.is_object() ? fields.get_object().if_contains("f:data") : nullptr;
+    if (data == nullptr || !data->is_object()) continue;
+    for (const auto& field : data->get_object())
+      if (field.key().starts_with("f:"))
+        (each.manager() == kManifestManager ? own : others).emplace(field.key().substr(2));
+  }
+  std::erase_if(others, [&own](const std::string& key) { return own.contains(key); });
+  return others;
+}
+
 rt::Task<Result<bool>> is_safe_to_delete(client::Client& admin, api::Gvk gvk, api::Object object) {
   if (!is_harmless_kind(gvk)) co_return false;
   if (is_from_elsewhere(object) || has_foreign_values(gvk, object)) co_return false;
@@ -115,8 +129,8 @@ Finding live_changes_finding(const std::string& subject, const std::vector<std::
   return {subject, "ManifestObjectsKept",
           "mk has kept live values that differ from the manifests in " + summary_of(changed),
           Advice::next_step(step_on("mk kubectl get {} {} -o yaml", changed.front()),
-                            "then copy the live values into the manifest, because a change to the object's "
-                            "text can overwrite them")};
+                            "then copy the live values into the manifest; a Secret takes other values only "
+                            "after you have removed its own")};
 }
 
 }  // namespace mk::node

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <set>
 #include <string>
 #include <vector>
 
@@ -10,6 +11,9 @@
 
 // Which of the objects that a file has lost are deleted, and the reports of what mk keeps.
 namespace mk::node {
+
+// The keys of a Secret whose values somebody else has set, and no manifest.
+std::set<std::string> foreign_keys(const api::Object& secret);
 
 // Whether the deletion of the object is known to take no namespace, claim or volume along. An object that
 // somebody has created in place of the applied one is not safe.

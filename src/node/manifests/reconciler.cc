@@ -37,6 +37,28 @@ std::string doubt_about(const std::string& object, const std::string& path) {
       object, path);
 }
 
+// Enters what an earlier release has applied. The outcome of its Jobs is unknown once they have gone.
+void inherit_records(const ManifestSet& set, const Records& records, Ledger& ledger) {
+  std::set<std::string> sums;
+  for (const auto& [key, record] : records) sums.insert(record.sum);
+  for (const auto& [path, file] : set.files)
+    for (const Manifest& each : file.manifests) {
+      if (!sums.contains(file.sum) || ledger.has(each)) continue;
+      ledger.add(each);
+      if (each.runs_once) ledger.note_success({each.gvk, each.key});
+    }
+}
+
+bool starts_a_run(const ManifestSet& set, const Ledger& ledger) {
+  const auto is_new_run = [&ledger](const Manifest& each) { return each.runs_once && !ledger.has(each); };
+  return std::ranges::any_of(
+      set.files, [&](const auto& file) { return std::ranges::any_of(file.second.manifests, is_new_run); });
+}
+
+bool is_run(const RecordedObject& object) {
+  return api::find_builtin(object.gvk) != nullptr && (object.gvk.kind == "Job" || object.gvk.kind == "Pod");
+}
+
 FileErrors redacted(FileErrors errors, const ManifestSet& set) {
   constexpr std::size_t kErrorMax = 500;
   for (auto& [path, error] : errors)
@@ -160,31 +182,11 @@ rt::Task<Result<std::vector<std::string>>> Reconciler::past_runs(const ManifestS
   std::vector<std::string> out;
   for (const auto& [path, file] : set.files)
     for (const Manifest& each : file.manifests) {
-      if (!each.runs_once || !co_await applier.has_run(each)) continue;
+      if (!ledger.has_succeeded(each)) continue;
       std::string object = (co_await applier.recorded(each)).str();
       if (!in_force.contains(object) || !ledger.is_latest(each)) out.push_back(std::move(object));
     }
   co_return out;
-}
-
-// Enters what an earlier release has applied, and forgets the runs of a file that has been removed and is
-// back. They are not forgotten at the removal, because another server may still have the file.
-void Reconciler::update_ledger(const ManifestSet& set, const Records& records, Ledger& ledger) {
-  if (origin_.is_source()) return;
-  std::set<std::string> sums;
-  for (const auto& [key, record] : records) sums.insert(record.sum);
-  for (const auto& [path, file] : set.files)
-    for (const Manifest& each : file.manifests) {
-      const RecordedObject object{each.gvk, each.key};
-      const bool is_inherited = sums.contains(file.sum) && !ledger.has(each);
-      if (is_inherited) ledger.add(each);
-      if (!each.runs_once) continue;
-      if (is_inherited) ledger.note_success(object);  // Its outcome is unknown once it has gone.
-      std::string& known_path = single_runs_.try_emplace(object.identity(), path).first->second;
-      if (std::exchange(known_path, path).empty()) ledger.forget(object);
-    }
-  for (auto& [object, path] : single_runs_)
-    if (!set.files.contains(path) && file_exists(origin_.folder)) path.clear();
 }
 
 // An object that has moved leaves its former record, so that file cannot delete it.
@@ -248,41 +250,49 @@ rt::Task<Result<Reconciler::Fate>> Reconciler::settle(Applier& applier, Ledger& 
   const auto present = co_await admin_.get(resource->gvr, recorded->key);
   if (!present.ok() && present.error().is(Reason::kNotFound)) co_return Fate::kSettled;
   if (!present.ok()) co_return present.error();
-  if (present->deleting()) co_return Fate::kSettled;
+  const bool is_running = is_run(*recorded) && state_of_run(recorded->gvk, *present) == RunState::kUnfinished;
+  const auto deleted = [&]() -> Result<Fate> {
+    if (is_running && pruning == Pruning::kRuns)
+      return Error(Reason::kServiceUnavailable, "it must end before a new Job starts");
+    return Fate::kSettled;
+  };
+  if (present->deleting()) co_return deleted();
   if (pruning == Pruning::kNothing) co_return Fate::kKept;
   MK_CO_ASSIGN(const bool is_safe, co_await is_safe_to_delete(admin_, recorded->gvk, *present));
   if (!is_safe) co_return Fate::kKept;
   if (!origin_.may_write()) co_return Error(Reason::kConflict, "another server has taken the lead");
   client::DeleteOptions options;
   options.uid = present->uid();
-  options.propagation = "Background";
+  options.propagation = is_running ? "Foreground" : "Background";
   MK_CO_TRY(
       client::ignore_not_found(co_await admin_.remove(resource->gvr, recorded->key, std::move(options))));
-  if (recorded->gvk.kind == "Job" || recorded->gvk.kind == "Pod") end_run(ledger, *recorded, *present);
-  co_return Fate::kSettled;
+  if (is_run(*recorded)) end_run(ledger, *recorded, *present);
+  co_return deleted();
 }
 
 rt::Task<Result<void>> Reconciler::prune_file(Applier& applier, Ledger& ledger, const Declared& declared,
-                                              std::string doubtful_file, AppliedFile& record) {
+                                              std::string doubtful_file, AppliedFile& record,
+                                              Pruning pruning) {
   std::vector<std::string> lost = record.kept;
   for (const std::string& each : record.objects)
     if (!declared.has(each)) lost.push_back(each);
   for (const std::string& object : lost) {
+    if (pruning == Pruning::kRuns && !is_run(RecordedObject::parse(object).value_or(RecordedObject())))
+      continue;
     const bool was_kept = std::ranges::count(record.kept, object) > 0;
     if (!doubtful_file.empty() && was_kept) continue;
     if (!doubtful_file.empty()) co_return Error(Reason::kInvalid, doubt_about(object, doubtful_file));
-    auto fate = co_await settle(applier, ledger, object, Pruning::kWhatIsSafe);
+    auto fate = co_await settle(applier, ledger, object, pruning);
     if (!fate.ok()) co_return std::move(fate).error().wrap(object);
     std::erase(record.objects, object);
     std::erase(record.kept, object);
     if (*fate == Fate::kKept) record.kept.push_back(object);
-    if (const auto parsed = RecordedObject::parse(object); parsed && !origin_.is_source())
-      ledger.forget(*parsed);
   }
   co_return ok();
 }
 
-rt::Task<FileErrors> Reconciler::prune(const ManifestSet& set, Records& records, Ledger& ledger) {
+rt::Task<FileErrors> Reconciler::prune(const ManifestSet& set, Records& records, Ledger& ledger,
+                                       Pruning pruning) {
   Applier applier(admin_, set, ledger);
   const Declared declared(set);
   std::string doubtful_file;
@@ -296,7 +306,7 @@ rt::Task<FileErrors> Reconciler::prune(const ManifestSet& set, Records& records,
       std::ranges::move(std::exchange(record.objects, {}), std::back_inserter(record.kept));
       continue;
     }
-    if (const auto pruned = co_await prune_file(applier, ledger, declared, doubtful_file, record);
+    if (const auto pruned = co_await prune_file(applier, ledger, declared, doubtful_file, record, pruning);
         !pruned.ok())
       out.emplace(path, pruned.error().message());
   }
@@ -310,7 +320,7 @@ rt::Task<FileErrors> Reconciler::reconcile(const ManifestSet& set) {
   if (!loaded.ok()) co_return FileErrors{{"", loaded.error().message()}};
   Records stored = *loaded, records = stored;
   name_records(set, records);
-  update_ledger(set, records, *ledger);
+  if (!origin_.is_source()) inherit_records(set, records, *ledger);
   if (const auto saved = co_await ledger->save(admin_); !saved.ok())
     co_return FileErrors{{"", saved.error().message()}};
   FileErrors errors = co_await check_set(set, records, *ledger, Applier::UnknownKinds::kWait);
@@ -320,9 +330,11 @@ rt::Task<FileErrors> Reconciler::reconcile(const ManifestSet& set) {
     if (const auto saved = co_await save_records(admin_, stored, records); !saved.ok())
       co_return FileErrors{{"", saved.error().message()}};
     stored = records;
-    errors = co_await apply_objects(set, *ledger);
+    // A renamed migration must not run beside its predecessor.
+    if (starts_a_run(set, *ledger)) errors = co_await prune(set, records, *ledger, Pruning::kRuns);
+    if (errors.empty()) errors = co_await apply_objects(set, *ledger);
   }
-  if (errors.empty()) errors = co_await prune(set, records, *ledger);
+  if (errors.empty()) errors = co_await prune(set, records, *ledger, Pruning::kWhatIsSafe);
   ledger->trim(set, records);
   if (const auto saved = co_await ledger->save(admin_); !saved.ok())
     errors.emplace("", saved.error().message());

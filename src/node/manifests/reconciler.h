@@ -41,7 +41,11 @@ class Reconciler {
   rt::Task<> review();
 
  private:
-  enum class Pruning { kNothing, kWhatIsSafe };
+  enum class Pruning {
+    kNothing,
+    kRuns,  // only Jobs and Pods, and it fails until those have ended
+    kWhatIsSafe,
+  };
   enum class Fate { kSettled, kKept };
 
   std::string key_of(const std::string& path) const;
@@ -51,12 +55,11 @@ class Reconciler {
   FileErrors check_losses(const ManifestSet& set, const Records& records) const;
   rt::Task<FileErrors> check_set(const ManifestSet& set, const Records& records, Ledger& ledger,
                                  Applier::UnknownKinds unknown);
-  void update_ledger(const ManifestSet& set, const Records& records, Ledger& ledger);
   rt::Task<> claim_objects(const ManifestSet& set, Records& records, Applier& applier);
   rt::Task<FileErrors> apply_objects(const ManifestSet& set, Ledger& ledger);
-  rt::Task<FileErrors> prune(const ManifestSet& set, Records& records, Ledger& ledger);
+  rt::Task<FileErrors> prune(const ManifestSet& set, Records& records, Ledger& ledger, Pruning pruning);
   rt::Task<Result<void>> prune_file(Applier& applier, Ledger& ledger, const Declared& declared,
-                                    std::string doubtful_file, AppliedFile& record);
+                                    std::string doubtful_file, AppliedFile& record, Pruning pruning);
   rt::Task<> report_live_changes(Applier& applier);
   rt::Task<> watch_runs();
   rt::Task<Result<Fate>> settle(Applier& applier, Ledger& ledger, std::string object, Pruning pruning);
@@ -68,8 +71,6 @@ class Reconciler {
   std::vector<std::string> reported_;         // the keys of the records that keep objects
   std::vector<Manifest> changed_live_;        // those whose objects somebody has changed
   std::vector<Manifest> running_;             // those that run once, and whose end is not recorded
-  // The objects of a directory that run once, with their files. The path is "" once the file is removed.
-  std::map<std::string, std::string> single_runs_;
   ProblemReporter kept_;
 };
 

@@ -347,7 +347,7 @@ rt::Task<Result<api::JsonObject>> SourceFollower::describe() {
   std::vector<std::string> notes;
   if (!state.held.empty()) notes.push_back(hold_text(state));
   if (!state.past_runs.empty())
-    notes.push_back("not run again until its text changes: " + excerpt(join(state.past_runs, ", ")));
+    notes.push_back("not run again until its pod template changes: " + excerpt(join(state.past_runs, ", ")));
   if (state.of_next.kind != Kind::kNone) notes.push_back(obstacle_text(state.of_next));
   if (polling_.is_failing()) notes.emplace_back("the source cannot be polled");
   api::JsonObject out = standing.json();

@@ -95,10 +95,15 @@ class DirectoryHistory(unittest.TestCase):
         (self.folder / "key.yaml").write_text(text_of(core("Secret", "key", stringData={"k": "new"})))
         jobs.unlink()
         self.settle("third")
+        self.assertEqual(base64.b64decode(site.api.get(SECRET)["data"]["k"]), b"real")
+        site.mk_kubectl("delete", "secret", "key")
+        jobs.write_text(text_of(job("seed")))
+        self.settle("returned")
         self.assertEqual(base64.b64decode(site.api.get(SECRET)["data"]["k"]), b"new")
+        self.assertFalse(exists(site, JOBS + "seed"))
         chart = {"apiVersion": "helm.cattle.io/v1", "kind": "HelmChart", "metadata": {"name": "a"},
                  "spec": {"chartContent": "AAAA"}}
-        jobs.write_text(text_of(chart, job("seed")))
+        jobs.write_text(text_of(chart, job("seed", "again")))
         self.assertIn("NOT healthy: HelmChart default/a and 1 more", self.settle("fourth"))
         self.assertNotIn("finalizers", site.api.get(JOBS + "seed")["metadata"])
 
@@ -143,6 +148,9 @@ class SourceHistory(unittest.TestCase):
 
         first, first_run = run(seed, job("migrate", "1"), job("other"))
         site.clock.hurry(lambda: not exists(site, JOBS + "seed"), 30, "the end of the Job")
+        run(seed | {"metadata": {"name": "seed", "labels": {"version": "2"}}}, job("migrate", "1"))
+        self.assertEqual(site.mk_kubectl("get", "events", "-o=name", "--field-selector",
+                                         "involvedObject.name=seed,reason=SuccessfulCreate").stdout.count("\n"), 1)
         _, second_run = run(job("migrate", "2"))
         self.assertNotEqual(first_run, second_run)
         pathlib.Path(site.host.folder, "site.env").write_text("PASSWORD=new\n")
@@ -178,10 +186,27 @@ class SourceHistory(unittest.TestCase):
         wait_standing(site, revision, healthy=False)
         site.mk_kubectl("wait", "job/migrate", "--for=condition=Failed")
         site.mk_kubectl("delete", "job", "migrate")
-        self.assertEqual(standing(site)["unready"], ["Job default/migrate"])
+        shell(site, "mk source hold " + old)
+        wait_standing(site, old, "held at")
+        shell(site, "mk source release")
+        self.assertEqual(wait_standing(site, revision, healthy=False)["unready"], ["Job default/migrate"])
         failing["metadata"]["labels"] = {"attempt": "2"}
         wait_standing(site, git.publish({"a.yaml": [failing]}), healthy=False)
         self.assertTrue(exists(site, JOBS + "migrate"))
+
+    def test_a_renamed_job_starts_after_its_predecessor_has_ended(self) -> None:
+        site, git = self.start("renamed", agent=True)
+        site.start().import_images(site.host, site.data)
+        log = pathlib.Path(site.host.folder, "runs")
+        log.touch()
+        for name, labels in (("one", {}), ("one", {"changed": "yes"}), ("two", {}), ("one", {})):
+            made = script_job(name, f"trap 'sleep 2; echo end >> /log; exit' TERM; echo {name} >> /log; sleep 9999 & wait")
+            made["metadata"]["labels"], pod = labels, made["spec"]["template"]["spec"]
+            pod |= {"volumes": [{"name": "log", "hostPath": {"path": str(log)}}], "terminationGracePeriodSeconds": 3600}
+            pod["containers"][0]["volumeMounts"] = [{"name": "log", "mountPath": "/log"}]
+            wait_standing(site, git.publish({"a.yaml": [made]}))
+            site.clock.hurry(lambda name=name: log.read_text().endswith(name + "\n"), 30, name)
+        self.assertEqual(log.read_text().split(), ["one", "end", "two", "end", "one"])
 
     def test_a_value_that_only_the_cluster_has_survives_each_revision(self) -> None:
         site, git = self.start("values")
@@ -195,7 +220,9 @@ class SourceHistory(unittest.TestCase):
         site.mk_kubectl("patch", "secret", "key", "-p", '{"stringData": {"k": "real"}}')
         self.assertEqual(run(core("Secret", "key", stringData={"k": "changeme", "new": "2"})), {"k": b"real", "new": b"2"})
         self.assertIn("live values", site.wait_finding("ManifestObjectsKept")["what"])
-        self.assertEqual(run()["k"], b"real")
+        self.assertEqual(run(core("Secret", "key", stringData={"new": "2"}))["k"], b"real")
+        self.assertEqual(run(core("Secret", "key", stringData={"k": "changeme"})), {"k": b"real"})
+        self.assertEqual(run(), {"k": b"real"})
 
     def test_a_revision_that_is_incomplete_or_cannot_be_applied_changes_nothing(self) -> None:
         site, git = self.start("refusals")
