@@ -113,6 +113,31 @@ rt::Task<Result<api::Json>> back_up_everywhere(const Run& run, Status& status, R
   co_return *out;
 }
 
+// A volume does not count as saved while each destination has it in a damaged repository.
+rt::Task<> annotate_damage(const Run& run) {
+  constexpr std::string_view kDamaged = "its backup is damaged; see `mk doctor`";
+  auto records = co_await read_records(run, false);
+  if (!records.ok()) co_return;
+  std::erase_if(*records, [](const DestinationRecord& each) { return each.backups.empty(); });
+  const auto volumes = (co_await run.list(api::volume::kVolumes)).value_or(std::vector<api::Object>());
+  for (const api::Object& volume : volumes) {
+    std::size_t damaged = 0;
+    bool is_sound = true;  // Only a backup shows that a retired repository has a successor.
+    for (const DestinationRecord& record : *records)
+      for (const Damage& each : record.damage)
+        if (first_generation(each.repository).ends_with(volume.uid())) {
+          is_sound = false;
+          damaged += each.is_retired ? 0 : 1;
+        }
+    const bool is_damaged = !is_sound && damaged == records->size();
+    const std::map<std::string_view, std::string> change{
+        {api::volume::kNotSaved, std::string(is_damaged ? kDamaged : "")}};
+    const std::string_view noted = volume.annotation(api::volume::kNotSaved);
+    if ((is_damaged && noted.empty()) || (is_sound && noted == kDamaged))
+      (void)co_await run.annotate(volume, change);
+  }
+}
+
 // The record has the damage, so the status keeps only the other failures.
 rt::Task<Result<void>> check(const Run& run, DestinationStatus& status, bool reads_all) {
   auto ledger = co_await open_ledger(run, status.address);
@@ -125,6 +150,7 @@ rt::Task<Result<void>> check(const Run& run, DestinationStatus& status, bool rea
   if (checked.ok() && !ledger->manifests.empty())
     checked = co_await check_sample(run, *ledger, status.checks);
   if (ledger.ok()) co_await mark_damage(run, *ledger);
+  if (ledger.ok()) co_await annotate_damage(run);
   status.check_error = error_text(checked);
   if (checked.ok() || reads_all) status.checked = run.now();
   MK_CO_TRY(checked);

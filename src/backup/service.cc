@@ -295,7 +295,14 @@ class BackupService : public Service {
     Activity unseen;
     const Run run{server_, unseen};
     co_await report(run, true);
-    co_return status_.summary();
+    api::Json out = status_.summary();
+    // The id of a job gives access to its result, so only its progress is told.
+    if ((is_interruptible_ && !running_) || std::ranges::any_of(jobs_, [](const auto& each) {
+          return each->waits() && each->request.verb == "now";
+        }))
+      out.as_object()["running"] = api::JsonObject{
+          {"activity", activity_.text}, {"doneBytes", activity_.done}, {"totalBytes", activity_.total}};
+    co_return out;
   }
 
   // Another server may have ended a problem of a record.

@@ -54,7 +54,7 @@ Result<void> run(const RenewingClient::Read& read, int port, const AdviceReader&
   RenewingClient api(std::move(client), read);
   // Only an administrator may ask for the site's name, but `mk kubeconfig` has given it to the context too.
   const api::Json site = ask_with(config, Question{"GET", kSitePath, "", 3}).value_or(api::Json());
-  const console::Site shown{std::string(api::str(site, "name", config.name)), reader};
+  const console::Site shown{std::string(api::str(site, "name", config.name)), reader, config.ns};
   MK_ASSIGN(const auto door, console::open_door(loop, *clock, api, port, random_token(32), shown));
   std::printf("the console of %s:\n\n  %s\n\n", config.server.c_str(), door->address().c_str());
   std::fflush(stdout);

@@ -96,7 +96,7 @@ Result<Verdict> examine_cluster(const AdminFlags& flags) {
     return client::body_of(*http, std::move(request));
   };
   rt::BlockingPool pool(1);
-  doctor::Examination examination(get, *clock, pool);
+  doctor::Examination examination(get, *clock, pool, config.ns.empty() ? "default" : config.ns);
   Verdict out;
   rt::run_until_done(loop, run_examination(flags, config.server, examination, pool, out));
   return out;

@@ -46,7 +46,7 @@ Result<api::Json> ask_for_status(rt::Clock& clock, const pki::Kubeconfig& config
     request.headers.set("Accept", accept);
     return client::body_of(*http, std::move(request));
   };
-  doctor::Examination examination(get, clock, config.ns, kRequestsAtOnce);
+  doctor::Examination examination(get, clock, config.ns.empty() ? "default" : config.ns, kRequestsAtOnce);
   Result<api::Json> out{api::Json()};
   rt::run_until_done(loop, read_status(examination, out));
   return out;

@@ -12,6 +12,7 @@
 #include "mk/api/table.h"
 #include "mk/base/strings.h"
 #include "mk/base/terminal_text.h"
+#include "mk/doctor/verdicts.h"
 
 namespace mk::cmd {
 namespace {
@@ -32,12 +33,6 @@ Cells server_cells(const api::Json& server) {
           is_witness ? "witness" : cell(server, "role"), wrong.empty() ? "healthy" : join(wrong, "; ")};
 }
 
-// As df has it: the blocks that are reserved for root do not count, and the share is rounded up.
-std::string fullness(double used, double available) {
-  return fmt::format("{:.0f} % full",
-                     used > 0 ? std::ceil(100 * used / (used + std::max(available, 0.0))) : 0);
-}
-
 // Inodes are named once they are nearly used up. The share is that of `df -i`.
 std::string inode_fullness(std::int64_t all, std::int64_t free) {
   constexpr double kShownFrom = 80;
@@ -48,15 +43,13 @@ std::string inode_fullness(std::int64_t all, std::int64_t free) {
 
 Cells node_cells(const api::Json& node) {
   constexpr double kGiB = 1 << 30;
-  const auto size = static_cast<double>(api::num(node, "disk.capacityBytes")),
-             available = static_cast<double>(api::num(node, "disk.availableBytes")),
-             told = static_cast<double>(api::num(node, "disk.usedBytes"));
-  const double used = told > 0 ? told : size - available;  // a node of an earlier release does not tell
-  return {cell(node, "name"), cell(node, "state"), cell(node, "version"),
-          size == 0 ? "disk unknown"
-                    : fmt::format(
-                          "disk {}, {:.1f} GiB free{}", fullness(used, available), available / kGiB,
-                          inode_fullness(api::num(node, "disk.inodes"), api::num(node, "disk.freeInodes")))};
+  const auto available = static_cast<double>(api::num(node, "disk.availableBytes"));
+  return {
+      cell(node, "name"), cell(node, "state"), cell(node, "version"),
+      api::num(node, "disk.capacityBytes") == 0
+          ? "disk unknown"
+          : fmt::format("disk {} % full, {:.1f} GiB free{}", api::num(node, "disk.percent"), available / kGiB,
+                        inode_fullness(api::num(node, "disk.inodes"), api::num(node, "disk.freeInodes")))};
 }
 
 std::string data_cell(const api::Json& application, rt::WallTime now) {
@@ -85,12 +78,20 @@ std::string restarts_cell(const api::Json& application, rt::WallTime now) {
                      api::human_duration((now - *last) / std::chrono::seconds(1)));
 }
 
+std::string addresses_cell(const api::Json& application) {
+  constexpr std::size_t kShown = 4;
+  Cells addresses = api::strings(application, "addresses");
+  const std::size_t all = addresses.size();
+  addresses.resize(std::min(all, kShown));
+  return join(addresses, ", ") + (all > kShown ? fmt::format(" and {} more", all - kShown) : "");
+}
+
 Cells application_cells(const api::Json& each, rt::WallTime now) {
   return {cell(each, "namespace") + "/" + cell(each, "name"),
           cell(each, "state"),
           fmt::format("{}/{}", api::num(each, "ready"), api::num(each, "wanted")),
           image_cell(each),
-          join(api::strings(each, "addresses"), ", "),
+          addresses_cell(each),
           data_cell(each, now),
           restarts_cell(each, now)};
 }
@@ -171,10 +172,10 @@ std::string disk_screen(const kubelet::DiskReport& report) {
   std::string out =
       report.error.empty() ? "" : fmt::format("{:<13} unknown: {}\n", report.node, brief(report.error));
   for (const kubelet::DiskUsage& disk : report.disks) {
-    out += fmt::format("{:<13} the disk of {} is {}: {} used, {} free{}\n", report.node, brief(disk.path),
-                       fullness(static_cast<double>(disk.used), static_cast<double>(disk.available)),
-                       size_text(disk.used), size_text(disk.available),
-                       inode_fullness(disk.inodes, disk.free_inodes));
+    out +=
+        fmt::format("{:<13} the disk of {} is {} % full: {} used, {} free{}\n", report.node, brief(disk.path),
+                    doctor::percent_full(disk.used, disk.available), size_text(disk.used),
+                    size_text(disk.available), inode_fullness(disk.inodes, disk.free_inodes));
     out += status_section("", "", disk_rows(disk), std::identity(), "");
   }
   return terminal_text(out);

@@ -12,6 +12,7 @@
 #include "mk/base/strings.h"
 #include "mk/base/terminal_text.h"
 #include "mk/cmd/verbs.h"
+#include "mk/doctor/verdicts.h"
 #include "usage.h"
 #include "volume_mirrors.h"
 #include "volume_operations.h"
@@ -31,23 +32,10 @@ std::optional<std::int64_t> used_bytes(const KubeconfigChoice& kubeconfig, const
   return std::nullopt;
 }
 
-std::string_view volume_state(const api::Object& volume) {
-  using namespace api::volume;
-  if (!hold_of(volume).to.empty()) return "Moving";
-  if (hold_of(volume).is_active()) return "Restoring";
-  if (volume.annotation(kLocalPathData) == kDataMissing) return "DataMissing";
-  return api::corev1::PersistentVolume(volume).status().phase().text();
-}
-
-// Adds to the item what the newest backup has done with the volume, and returns that as text.
-std::string describe_backup(const api::Object& volume, api::JsonObject& item) {
-  using namespace api::volume;
-  std::string reason(volume.annotation(kNotSaved));
-  if (reason.empty() && volume.annotation(kLastBackup).empty()) reason = "no backup has been made of it";
-  item["backup"] = reason.empty() ? "Saved" : reason == kOptedOut ? "OptedOut" : "NotSaved";
-  if (reason.empty() || reason == kOptedOut) return reason.empty() ? "saved" : reason;
-  item["notSavedReason"] = reason;
-  return "not saved: " + terminal_text(reason);
+std::string backup_text(const api::Json& item) {
+  const std::string_view verdict = api::str(item, "backup");
+  if (verdict == "NotSaved") return "not saved: " + terminal_text(api::str(item, "notSavedReason"));
+  return std::string(verdict == "Saved" ? "saved" : api::volume::kOptedOut);
 }
 
 int list_volumes(const KubeconfigChoice& kubeconfig, bool is_json) {
@@ -59,22 +47,17 @@ int list_volumes(const KubeconfigChoice& kubeconfig, bool is_json) {
   if (!is_json) fmt::print(kRow, "CLAIM", "NODE", "STATE", "USED", "LAST BACKUP", "VOLUME", "BACKUP", "");
   for (const api::Json& each : api::list(*listed, "items")) {
     const api::Object volume(each);
-    const std::string node(api::volume::data_node(volume)), claim = api::volume::reserved_for(volume);
-    if (node.empty() && volume_state(volume) != "Bound") continue;
+    api::Json item = doctor::describe_volume(volume);
+    const std::string node(api::str(item, "node")), claim(api::str(item, "claim")),
+        state(api::str(item, "state")), backup(api::str(item, "lastBackup"));
+    if (node.empty() && state != "Bound") continue;
     const auto used = node.empty() ? std::nullopt : used_bytes(kubeconfig, node, claim, silent);
-    const std::string backup(volume.annotation(api::volume::kLastBackup));
-    api::JsonObject item{{"claim", claim},
-                         {"node", node},
-                         {"state", api::text(volume_state(volume))},
-                         {"usedBytes", used ? api::Json(*used) : api::Json()},
-                         {"lastBackup", backup},
-                         {"volume", api::text(volume.name())}};
-    const std::string copies = describe_copies(volume, item), saved = describe_backup(volume, item);
-    items.push_back(std::move(item));
+    item.as_object()["usedBytes"] = used ? api::Json(*used) : api::Json();
+    const std::string copies = describe_copies(volume, item.as_object());
     if (!is_json)
-      fmt::print(kRow, terminal_text(claim), node.empty() ? "-" : node, volume_state(volume),
-                 used ? size_text(*used) : "-", backup.empty() ? "none" : terminal_text(backup),
-                 volume.name(), saved, copies);
+      fmt::print(kRow, terminal_text(claim), node.empty() ? "-" : node, state, used ? size_text(*used) : "-",
+                 backup.empty() ? "none" : terminal_text(backup), volume.name(), backup_text(item), copies);
+    items.push_back(std::move(item));
   }
   if (is_json) print_json_items(std::move(items));
   return 0;

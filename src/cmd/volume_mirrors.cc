@@ -106,23 +106,16 @@ Result<void> request_comparison(MirroredVolume& volume, const std::string& keep)
 std::string describe_copies(const api::Object& volume, api::JsonObject& item) {
   const auto record = api::mirror::record_of(volume);
   if (!record) return "";
-  api::JsonArray copies;
   std::string out;
   for (const api::mirror::Copy& copy : record->copies) {
     if (copy.node.empty()) continue;
     const std::string state = api::mirror::describe(*record, copy);
     const bool is_primary = copy.node == record->primary;
-    copies.push_back(api::JsonObject{{"node", copy.node},
-                                     {"state", state},
-                                     {"primary", is_primary},
-                                     {"outdatedSince", copy.since},
-                                     {"problem", copy.report.problem}});
     out += fmt::format(
         "{:<32} {:<16} {}{}{}\n", is_primary ? "  replica, in use" : "  replica", copy.node, state,
         copy.since.empty() || copy.report.percent >= 0 ? "" : " since " + terminal_text(copy.since),
         copy.report.problem.empty() ? "" : ": " + terminal_text(copy.report.problem));
   }
-  item["copies"] = std::move(copies);
   const api::mirror::Comparison& last = record->comparison();
   item["comparison"] =
       api::JsonObject{{"result", api::record::encode(last.result)},

@@ -8,7 +8,7 @@
 // The parts of `mk volume` for mirrored volumes.
 namespace mk::cmd {
 
-// Adds a mirrored volume's copies and their last comparison to its item, and returns them as lines below its
+// Adds a mirrored volume's last comparison to its item, and returns it with the copies as lines below its
 // row.
 std::string describe_copies(const api::Object& volume, api::JsonObject& item);
 // Waits for a comparison of the copies. With `keep`, that node's copy first repairs the known difference.

@@ -75,7 +75,7 @@ class LocalDoor : public Door {
     const auto host = headers.get("Host"), origin = headers.get("Origin");
     if (!is_for_loopback(host) || (!origin.empty() && origin != "http://" + std::string(host)))
       return refusal(403, "the request's Host or Origin is not the console's local address");
-    const bool page = Pages::handles(request.path()) && request.path() != "/console/findings" &&
+    const bool page = Pages::handles(request.path()) && !Pages::reads_cluster(request.path()) &&
                       request.path() != "/console/stream";
     const std::string given = headers.has("Upgrade") ? "Bearer " + client::socket_token(headers)
                                                      : std::string(headers.get("Authorization"));

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <span>
 
+#include "history.h"
 #include "mk/base/crc32c.h"
 #include "mk/base/memory_charge.h"
 #include "mk/base/strings.h"
@@ -10,6 +11,7 @@
 #include "mk/client/https_client.h"
 #include "mk/console/console.h"
 #include "mk/doctor/examine.h"
+#include "mk/doctor/verdicts.h"
 #include "mk/net/gzip.h"
 
 extern "C" {
@@ -152,8 +154,17 @@ bool Pages::handles(std::string_view path) {
   return path.starts_with(kRoot) || path == "/console";
 }
 
+bool Pages::reads_cluster(std::string_view path) {
+  return path == "/console/findings" || path == "/console/connections" || path == "/console/history";
+}
+
 // A user who may see only one namespace is told of that.
-rt::Task<Result<std::string>> Pages::find(std::string ns, std::optional<std::string> authorization) {
+rt::Task<Result<std::string>> Pages::find(const net::Request& asked,
+                                          std::optional<std::string> authorization) {
+  const net::Query query(asked.query());
+  std::string ns(query.get("namespace"));
+  const std::string name(query.get("name"));
+  if (ns.empty()) ns = site_.ns.empty() ? "default" : site_.ns;
   if (authorization && authorization->empty()) co_return Error(Reason::kUnauthorized, "sign in first");
   Turn turn(queue_, authorization);
   MK_CO_TRY(co_await turn.wait());
@@ -165,15 +176,25 @@ rt::Task<Result<std::string>> Pages::find(std::string ns, std::optional<std::str
     request.headers.set("Authorization", *authorization);
     return within_a_minute(clock_, read_charged(api_, std::move(request), charge));
   };
-  doctor::Examination examination(std::move(get), clock_, pool_, std::move(ns));
+  if (asked.path() == "/console/history") co_return co_await read_history(get, pool_, {ns, name});
+  doctor::Examination examination(std::move(get), clock_, pool_, ns);
   const doctor::Cluster& cluster = examination.cluster();
   const auto read = co_await examination.read();
   if (!read.ok() && !(read.error().is(Reason::kServiceUnavailable) && cluster.has("servers")))
     co_return read.error();
+  if (asked.path() == "/console/connections") {
+    MK_CO_TRY(read);
+    co_return api::to_json(co_await examination.connections(name));
+  }
   auto found = co_await examination.findings();
+  // The lack of any permission is no failure of the cluster.
+  if (read.ok() && cluster.listed().empty() && !cluster.forbidden.empty()) found.clear();
+  api::JsonArray volumes;
+  for (const api::Object& each : cluster.all("volumes")) volumes.emplace_back(doctor::describe_volume(each));
   for (auto& each : found) each.what = each.summary();
   Json overview = co_await examination.overview(found);
   co_return api::to_json(JsonObject{{"status", std::move(overview)},
+                                    {"volumes", std::move(volumes)},
                                     {"site", api::text(site_.name)},
                                     {"findings", doctor::findings_json(found, site_.reader)},
                                     {"unchecked", api::texts(cluster.unchecked)},
@@ -189,9 +210,8 @@ rt::Task<> Pages::answer(std::shared_ptr<net::Exchange> exchange, std::optional<
     response.headers.set("Location", std::string(kRoot));
   } else if (request.method != "GET" && request.method != "HEAD") {
     response = net::Response(405, "text/plain; charset=utf-8", "only GET and HEAD are allowed\n");
-  } else if (path == "/console/findings") {
-    auto found =
-        co_await find(std::string(net::Query(request.query()).get("namespace")), std::move(authorization));
+  } else if (reads_cluster(path)) {
+    auto found = co_await find(request, std::move(authorization));
     response =
         found.ok() ? net::Response(200, "application/json", std::move(*found)) : response_of(found.error());
   } else if (path == "/console/login") {

@@ -15,11 +15,13 @@
 namespace mk::doctor {
 namespace {
 
-// The first few addresses of one Service or application, in the order in which they were found.
+// The first addresses of one Service or application, in the order in which they were found.
 struct Addresses {
+  static constexpr std::size_t kMax = 32;
   std::vector<std::string> texts;
+  std::vector<corev1::ServicePort> node_ports;  // of a Service; their host depends on the application
 
-  bool is_full() const { return texts.size() == 4; }
+  bool is_full() const { return texts.size() == kMax; }
   void add(const std::string& text) {
     if (!text.empty() && !is_full() && std::ranges::count(texts, text) == 0) texts.push_back(text);
   }
@@ -97,26 +99,50 @@ void add_route_addresses(const Cluster& cluster, const Object& route, AddressesB
   }
 }
 
-void add_service_addresses(const Object& object, Addresses& out) {
+// `inner` is the port of the Service or the container, and `use` its name; both suggest the scheme.
+std::string port_address(std::string_view host, std::int64_t port, std::int64_t inner, std::string_view use,
+                         api::Enum<corev1::Protocol> protocol) {
   constexpr std::int64_t kWebPorts[] = {80, 443, 3000, 8000, 8080, 8123, 8443};
+  const bool is_tcp = protocol.value_or(corev1::Protocol::kTcp) == corev1::Protocol::kTcp;
+  const std::string suffix = is_tcp ? "" : "/" + std::string(protocol.text());
+  if (host_text(host).empty()) return fmt::format("node port {}{}", port, suffix);
+  if (!is_tcp ||
+      (std::ranges::count(kWebPorts, inner) == 0 && !use.starts_with("http") && !use.starts_with("web")))
+    return fmt::format("{}:{}{}", host_text(host), port, suffix);
+  return web_address(inner % 1000 == 443 || use.starts_with("https") || use == "websecure", host, port, "");
+}
+
+std::string service_address(std::string_view host, std::int64_t number, corev1::ServicePort port) {
+  return port_address(host, number, port.port(),
+                      port.app_protocol().empty() ? port.name() : port.app_protocol(), port.protocol());
+}
+
+void add_service_addresses(const Object& object, Addresses& out) {
   const corev1::Service service(object);
   const std::string_view names = object.annotation(api::kLocalNameAnnotation);
   std::string_view host = balancer_host(service.status());
   if (!host.empty() && !names.empty()) host = trim(names.substr(0, names.find(',')));
-  for (const auto port : service.spec().ports()) {
-    const std::string_view use = port.app_protocol().empty() ? port.name() : port.app_protocol();
-    const bool is_tcp = port.protocol().value_or(corev1::Protocol::kTcp) == corev1::Protocol::kTcp;
-    const std::string suffix = is_tcp ? "" : "/" + std::string(port.protocol().text());
-    if (host_text(host).empty()) {
-      if (port.node_port() != 0) out.add(fmt::format("node port {}{}", port.node_port(), suffix));
-    } else if (is_tcp && (std::ranges::count(kWebPorts, port.port()) > 0 || use.starts_with("http") ||
-                          use.starts_with("web"))) {
-      const bool is_secure = port.port() % 1000 == 443 || use.starts_with("https") || use == "websecure";
-      out.add(web_address(is_secure, host, port.port(), ""));
-    } else {
-      out.add(fmt::format("{}:{}{}", host_text(host), port.port(), suffix));
+  for (const auto port : service.spec().ports())
+    if (!host_text(host).empty())
+      out.add(service_address(host, port.port(), port));
+    else if (port.node_port() != 0 && out.node_ports.size() < Addresses::kMax)
+      out.node_ports.push_back(port);
+}
+
+// A pod on the host's network that declares no port has only its node's address.
+void add_host_addresses(corev1::Pod pod, Addresses& out) {
+  const std::string_view node = pod.status().host_ip();
+  bool has_port = false;
+  for (const auto container : pod.spec().containers())
+    for (const auto port : container.ports()) {
+      if (port.host_port() == 0) continue;
+      const bool is_everywhere =
+          port.host_ip().empty() || port.host_ip() == "0.0.0.0" || port.host_ip() == "::";
+      out.add(port_address(is_everywhere ? node : port.host_ip(), port.host_port(), port.container_port(),
+                           port.name(), port.protocol()));
+      has_port = true;
     }
-  }
+  if (pod.spec().host_network() && !has_port) out.add(host_text(node));
 }
 
 // The Services of a namespace that have an address, by the first label of their selectors.
@@ -130,20 +156,25 @@ class PublishedServices {
     for (const Object& each : cluster.in_namespace("services", ns)) {
       add_service_addresses(each, addresses_[each.name()]);
       const auto selector = corev1::Service(each).spec().selector();
-      if (!selector.empty() && !addresses_[each.name()].texts.empty() && !is_oversized(each))
+      const Addresses& found = addresses_[each.name()];
+      if (!selector.empty() && found.texts.size() + found.node_ports.size() > 0 && !is_oversized(each))
         by_label_.emplace(*selector.begin(), &each);
     }
   }
 
-  Addresses addresses_of(api::Map<std::string_view> pod_labels) const {
+  // `node` is the address of a node that runs the application, where a node port answers under any policy.
+  Addresses addresses_of(api::Map<std::string_view> pod_labels, std::string_view node) const {
     std::set<Label> labels;
     for (const Label label : pod_labels) labels.insert(label);
     Addresses out;
     for (const Label& label : labels)
       for (auto [at, end] = by_label_.equal_range(label); at != end && !out.is_full(); ++at)
         if (std::ranges::all_of(corev1::Service(*at->second).spec().selector(),
-                                [&labels](const Label& term) { return labels.contains(term); }))
-          for (const std::string& text : addresses_.at(at->second->name()).texts) out.add(text);
+                                [&labels](const Label& term) { return labels.contains(term); })) {
+          const Addresses& found = addresses_.at(at->second->name());
+          for (const std::string& text : found.texts) out.add(text);
+          for (const auto port : found.node_ports) out.add(service_address(node, port.node_port(), port));
+        }
     return out;
   }
 
@@ -181,44 +212,52 @@ api::JsonArray applications_of(const Cluster& cluster) {
   std::map<std::tuple<bool, std::string_view, std::string_view, std::string_view>, api::Json> sorted;
   const auto data = data_of_workloads(cluster);
   auto restarts = restarts_by_workload(cluster);
-  std::map<std::string_view, corev1::PodSpec> serving;  // of a ready pod, by the uid of its workload
+  std::map<std::string_view, std::vector<corev1::Pod>> serving;  // the ready pods, by their workload's uid
   for (const Object& pod : cluster.all("pods"))
     if (is_ready(corev1::Pod(pod)) && !pod.deleting())
-      serving.try_emplace(workload_of(cluster, pod).uid(), corev1::Pod(pod).spec());
-  const auto add = [&](const Object& workload, auto spec, std::int64_t ready, std::int64_t wanted) {
+      serving[workload_of(cluster, pod).uid()].emplace_back(pod);
+  const auto add = [&](const Object& workload, auto spec, std::int64_t ready, std::int64_t wanted,
+                       bool is_updating = false) {
     const std::string_view ns = workload.ns();
     if (ns == "kube-system") return;
     const PublishedServices& services = by_namespace.try_emplace(ns, cluster, ns).first->second;
     const char* state = wanted == 0       ? "Stopped"
-                        : ready >= wanted ? "Ready"
+                        : ready >= wanted ? (is_updating ? "Updating" : "Ready")
                         : ready > 0       ? "Partly unavailable"
                                           : "Unavailable";
     std::vector<std::string_view> images;
+    const std::vector<corev1::Pod>& pods = serving[workload.uid()];
+    const corev1::Pod first = pods.empty() ? corev1::Pod() : pods.front();
+    Addresses addresses =
+        services.addresses_of(spec.template_().metadata().labels(), first.status().host_ip());
+    for (const corev1::Pod pod : pods) add_host_addresses(pod, addresses);
     // The template may name an image that has never started.
-    const corev1::PodSpec running = serving[workload.uid()];
+    const corev1::PodSpec running = first.spec();
     for (const auto container : spec.template_().spec().containers()) {
       const auto same =
           running.containers().find_if([container](auto each) { return each.name() == container.name(); });
       images.push_back((same ? same : container).image());
     }
-    api::Json& application = sorted[{ready >= wanted, ns, workload.name(), workload.kind()}];
-    application = api::JsonObject{
-        {"kind", api::text(workload.kind())},
-        {"namespace", api::text(ns)},
-        {"name", api::text(workload.name())},
-        {"state", state},
-        {"ready", ready},
-        {"wanted", wanted},
-        {"images", api::texts(images)},
-        {"restarts", restarts[workload.uid()].count},
-        {"lastRestart", api::text(restarts[workload.uid()].last)},
-        {"addresses", api::texts(services.addresses_of(spec.template_().metadata().labels()).texts)}};
+    api::Json& application = sorted[{ready >= wanted && !is_updating, ns, workload.name(), workload.kind()}];
+    application = api::JsonObject{{"kind", api::text(workload.kind())},
+                                  {"namespace", api::text(ns)},
+                                  {"name", api::text(workload.name())},
+                                  {"state", state},
+                                  {"ready", ready},
+                                  {"wanted", wanted},
+                                  {"images", api::texts(images)},
+                                  {"restarts", restarts[workload.uid()].count},
+                                  {"lastRestart", api::text(restarts[workload.uid()].last)},
+                                  {"addresses", api::texts(addresses.texts)}};
     if (const auto found = data.find(cluster.subject_of(workload)); found != data.end())
       api::set(application, "data", found->second);
   };
   for (const Object& each : cluster.all("deployments")) {
     const api::appsv1::Deployment view(each);
-    add(each, view.spec(), view.status().ready_replicas(), view.spec().replicas().value_or(1));
+    // The old pods serve while a new one is not ready.
+    const auto status = view.status();
+    add(each, view.spec(), status.ready_replicas(), view.spec().replicas().value_or(1),
+        status.replicas() > std::max(status.ready_replicas(), status.updated_replicas()));
   }
   for (const Object& each : cluster.all("statefulsets")) {
     const api::appsv1::StatefulSet view(each);

@@ -4,12 +4,27 @@
 #include "facts.h"
 #include "mk/api/node_ready.h"
 #include "mk/doctor/examine.h"
+#include "mk/doctor/verdicts.h"
 #include "mk/rt/all.h"
 
 namespace mk::doctor {
 namespace {
 
 constexpr const char* kLacksPermission = "you lack read permission";
+
+api::JsonObject disk_of(const api::Json& diagnosis) {
+  const std::int64_t size = api::num(diagnosis, "disk.capacityBytes"),
+                     used = api::num(diagnosis, "disk.usedBytes"),
+                     available = api::num(diagnosis, "disk.availableBytes");
+  // A node of an earlier release does not tell what is used.
+  const std::int64_t taken = used > 0 ? used : size - std::clamp<std::int64_t>(available, 0, size);
+  return {{"capacityBytes", size},
+          {"usedBytes", used},
+          {"availableBytes", available},
+          {"percent", percent_full(taken, available)},
+          {"inodes", api::num(diagnosis, "disk.inodes")},
+          {"freeInodes", api::num(diagnosis, "disk.freeInodes")}};
+}
 
 api::JsonArray overview_of_nodes(const Cluster& cluster) {
   api::JsonArray out;
@@ -22,11 +37,7 @@ api::JsonArray overview_of_nodes(const Cluster& cluster) {
         {"version", api::text(node.status().node_info().kubelet_version())}};
     const auto told = cluster.diagnoses.find(each.name());
     if (told != cluster.diagnoses.end() && api::num(told->second, "disk.capacityBytes") > 0)
-      item["disk"] = api::JsonObject{{"capacityBytes", api::num(told->second, "disk.capacityBytes")},
-                                     {"usedBytes", api::num(told->second, "disk.usedBytes")},
-                                     {"availableBytes", api::num(told->second, "disk.availableBytes")},
-                                     {"inodes", api::num(told->second, "disk.inodes")},
-                                     {"freeInodes", api::num(told->second, "disk.freeInodes")}};
+      item["disk"] = disk_of(told->second);
     out.emplace_back(std::move(item));
   }
   return out;
@@ -43,6 +54,12 @@ rt::Task<> Examination::read_part(std::string name, std::string path, api::Json&
     api::set(overview, "unknown." + name,
              api::text(parsed.error().is(Reason::kForbidden) ? kLacksPermission
                                                              : excerpt(parsed.error().message())));
+}
+
+rt::Task<api::Json> Examination::connections(std::string pod) {
+  auto judge = [cluster = cluster_, ns = ns_, pod] { return connections_of(*cluster, ns, pod); };
+  if (pool_ == nullptr) co_return judge();
+  co_return co_await pool_->run(std::move(judge));
 }
 
 rt::Task<api::Json> Examination::overview(const std::vector<Finding>& findings) {

@@ -23,14 +23,6 @@ SlicesByService slices_by_service(const Cluster& cluster) {
   return out;
 }
 
-bool ignores_policies(const Cluster& cluster, corev1::Pod pod) {
-  const auto found = cluster.diagnoses.find(pod.spec().node_name());
-  const api::JsonObject* diagnosis = found == cluster.diagnoses.end() ? nullptr : found->second.if_object();
-  const api::Json* ignores =
-      diagnosis == nullptr ? nullptr : diagnosis->if_contains("ignoresNetworkPolicies");
-  return pod.spec().host_network() || (ignores != nullptr && *ignores == true);
-}
-
 // A ready endpoint of a Service's port.
 struct RouteTarget {
   Object pod;
@@ -158,6 +150,14 @@ class RouteCheck {
 };
 
 }  // namespace
+
+bool ignores_policies(const Cluster& cluster, corev1::Pod pod) {
+  const auto found = cluster.diagnoses.find(pod.spec().node_name());
+  const api::JsonObject* diagnosis = found == cluster.diagnoses.end() ? nullptr : found->second.if_object();
+  const api::Json* ignores =
+      diagnosis == nullptr ? nullptr : diagnosis->if_contains("ignoresNetworkPolicies");
+  return pod.spec().host_network() || (ignores != nullptr && *ignores == true);
+}
 
 std::vector<Object> IngressPolicies::blocking(const Object& pod, const Admits& admits) {
   std::vector<Object> out;

@@ -20,6 +20,8 @@ class IngressPolicies {
   std::map<std::string, std::vector<std::pair<Object, policyrules::Policy>>, std::less<>> by_namespace_;
 };
 
+// The pod is on the host's network, or its node enforces no policies.
+bool ignores_policies(const Cluster& cluster, corev1::Pod pod);
 Names names_of(const std::vector<Object>& policies);
 
 }  // namespace mk::doctor

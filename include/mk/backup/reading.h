@@ -14,6 +14,7 @@ namespace mk::backup {
 inline constexpr char kVolumeRoot[] = "data";
 
 struct ReadRequest {
+  // "claims": the stream has a line for each saved claim, with its namespace and the time of its newest copy.
   // "history": the stream has a ClaimCopy on each line.
   // "ls": it has a line with the ClaimCopy, and one for each restic::Node, whose path begins at the volume.
   // "get": it has a line with the ClaimCopy and one with the Contents. The file or a tar archive follows.

@@ -25,9 +25,10 @@ struct SignIn {
 struct Site {
   std::string name = {};
   AdviceReader reader = {};
+  std::string ns = {};  // where a user starts who may not read all namespaces
 };
 
-// What is below /console/: the pages, for everybody, and /console/findings, which is what `mk doctor` says.
+// What is below /console/: the pages, for everybody, and mk's verdicts on what the viewer may read.
 class Pages {
  public:
   // `api` is asked for the objects that findings are about.
@@ -35,6 +36,7 @@ class Pages {
       : api_(api), clock_(clock), sign_in_(std::move(sign_in)), site_(std::move(site)) {}
 
   static bool handles(std::string_view path);
+  static bool reads_cluster(std::string_view path);
   // `authorization` is the header with the rights to look with; nullopt: `api` has them by itself.
   rt::Task<> answer(std::shared_ptr<net::Exchange> exchange, std::optional<std::string> authorization);
 
@@ -46,7 +48,7 @@ class Pages {
   };
   class Turn;
 
-  rt::Task<Result<std::string>> find(std::string ns, std::optional<std::string> authorization);
+  rt::Task<Result<std::string>> find(const net::Request& asked, std::optional<std::string> authorization);
 
   net::HttpClient& api_;
   rt::Clock& clock_;

@@ -33,6 +33,8 @@ class Examination {
   rt::Task<std::vector<Finding>> findings();
   // What `mk status` and the console's first page show (docs/remote-access.md). It follows findings().
   rt::Task<api::Json> overview(const std::vector<Finding>& findings);
+  // connections_of() for a pod of the examination's namespace. It follows read().
+  rt::Task<api::Json> connections(std::string pod);
   Cluster& cluster() { return *cluster_; }
 
  private:

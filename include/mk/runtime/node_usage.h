@@ -9,7 +9,8 @@ namespace mk::runtime {
 
 struct FileSystemUsage {
   std::int64_t capacity = 0, available = 0, inodes = 0, inodes_free = 0;
-  std::string device;  // "/dev/sda1"
+  std::string device;     // "/dev/sda1"
+  std::int64_t used = 0;  // without the blocks that are reserved for root
 };
 
 struct ThreadCount {

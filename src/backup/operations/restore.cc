@@ -179,18 +179,6 @@ Result<ChosenBackup> selected_with(const AllBackups& all, volumes::OperationSpec
                                               newest->manifest.number, newest->manifest.time));
 }
 
-// A destination that began as a copy of another one may have the same backup intact.
-const Damage* damage_in(const std::vector<DestinationRecord>& records, std::int64_t number,
-                        const Entry& entry) {
-  const Damage* out = nullptr;
-  for (const DestinationRecord& record : records) {
-    if (std::ranges::count(record.backups, number, &KnownBackup::number) == 0) continue;
-    out = record.damage_of(entry.repository);
-    if (out == nullptr) break;
-  }
-  return out;
-}
-
 DataCopy saved_copy(const Entry& entry, std::int64_t number, const std::vector<DestinationRecord>& records) {
   const auto flaw = !entry.inconsistency.empty()                   ? DataCopy::Flaw::kInconsistent
                     : damage_in(records, number, entry) != nullptr ? DataCopy::Flaw::kDamaged
@@ -380,6 +368,18 @@ rt::Task<Result<ChosenBackup>> choose_backup(const Run& run, volumes::OperationS
           fmt::format("the backup of {} is of {}, and there is also {}", entry.subject(), entry.time, newer));
   }
   co_return out;
+}
+
+// A destination that began as a copy of another one may have the same backup intact.
+const Damage* damage_in(const std::vector<DestinationRecord>& records, std::int64_t number,
+                        const Entry& entry) {
+  const Damage* out = nullptr;
+  for (const DestinationRecord& record : records) {
+    if (std::ranges::count(record.backups, number, &KnownBackup::number) == 0) continue;
+    out = record.damage_of(entry.repository);
+    if (out == nullptr) break;
+  }
+  return out;
 }
 
 void note_damage(ChosenBackup& out, const std::vector<DestinationRecord>& records) {

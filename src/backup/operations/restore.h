@@ -30,6 +30,9 @@ rt::Task<Result<ChosenBackup>> choose_backup(const Run& run, volumes::OperationS
 ChosenBackup requested_part(Manifest manifest, const volumes::OperationSpec& request,
                             const std::set<std::string>& held);
 
+// The known damage of the repository that has this entry of a backup; null if there is none.
+const Damage* damage_in(const std::vector<DestinationRecord>& records, std::int64_t number,
+                        const Entry& entry);
 // Notes each entry whose repository is known to be damaged.
 void note_damage(ChosenBackup& out, const std::vector<DestinationRecord>& records);
 // For an undelete: the backups that have newer data than these entries, or why that is not known.

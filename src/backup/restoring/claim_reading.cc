@@ -2,7 +2,9 @@
 
 #include <fmt/core.h>
 
+#include "destination/ledger.h"
 #include "mk/api/record.h"
+#include "mk/base/strings.h"
 #include "mk/host/relative_path.h"
 #include "operations/restore.h"
 
@@ -10,6 +12,16 @@ namespace mk::backup {
 namespace {
 
 constexpr std::size_t kSpecialNamesMax = 1000, kFileNameMax = 1024;
+
+struct SavedClaim {
+  std::string ns, claim, time;
+
+  static void fields(auto&& field) {
+    field("namespace", &SavedClaim::ns);
+    field("claim", &SavedClaim::claim);
+    field("time", &SavedClaim::time);
+  }
+};
 
 template <class Record>
 void write_line(const ByteSink& write, const Record& record) {
@@ -26,7 +38,22 @@ ClaimCopy copy_of(const Entry& entry, std::int64_t number) {
       entry.volume};
 }
 
-Result<void> write_history(const AllBackups& all, const ReadRequest& request, const ByteSink& write) {
+Result<void> write_claims(const AllBackups& all, const ByteSink& write) {
+  std::set<std::string> shown;
+  for (const auto& [catalog, backup] : all.backups) {
+    // The history of a claim names the backups that cannot be read.
+    const Manifest manifest = catalog.load(backup).value_or(Manifest());
+    for (const auto* list : {&manifest.entries, &manifest.deleted})
+      for (const Entry& entry : *list)
+        if (!entry.claim_object.is_null() && !entry.snapshot.empty() &&
+            shown.insert(entry.ns + "/" + entry.claim).second)
+          write_line(write, SavedClaim{entry.ns, entry.claim, entry.time});
+  }
+  return ok();
+}
+
+Result<void> write_history(const AllBackups& all, const std::vector<DestinationRecord>& records,
+                           const ReadRequest& request, const ByteSink& write) {
   std::set<std::string> shown;
   for (const auto& [catalog, backup] : std::vector(all.backups.rbegin(), all.backups.rend())) {
     if (!backup.fits({request.number, request.until})) continue;
@@ -43,11 +70,17 @@ Result<void> write_history(const AllBackups& all, const ReadRequest& request, co
           ClaimCopy copy = copy_of(entry, backup.number);
           if (list == &manifest->deleted)
             copy.why = "its claim was deleted, and --at " + entry.time + " selects it";
+          if (const Damage* damage = damage_in(records, backup.number, entry);
+              damage != nullptr && !entry.snapshot.empty()) {
+            copy.state = "damaged";
+            copy.why = describe_damage(*damage);
+          }
           write_line(write, copy);
         }
   }
   if (!shown.empty()) return ok();
-  return Error(Reason::kNotFound, fmt::format("no backup has the claim {}/{}", request.ns, request.claim));
+  return Error(Reason::kNotFound, fmt::format("no backup has the claim {}/{}{}{}", request.ns, request.claim,
+                                              all.notes.empty() ? "" : "; ", join(all.notes, "; ")));
 }
 
 // One file or directory in the snapshot of a volume.
@@ -127,11 +160,17 @@ rt::Task<Result<SavedPath>> choose_saved_path(const Run& run, ReadRequest reques
 }  // namespace
 
 rt::Task<Result<void>> read_claim(const Run& run, ReadRequest request, ByteSink write) {
+  if (request.verb == "claims") {
+    MK_CO_ASSIGN(const AllBackups all, co_await find_backups(run, 0));
+    co_return co_await run.blocking([all, write] { return write_claims(all, write); });
+  }
   if (request.ns.empty() || request.claim.empty())
     co_return Error(Reason::kInvalid, "name a claim as NAMESPACE/NAME");
   if (request.verb == "history") {
     MK_CO_ASSIGN(const AllBackups all, co_await find_backups(run, request.number));
-    co_return co_await run.blocking([all, request, write] { return write_history(all, request, write); });
+    MK_CO_ASSIGN(const auto records, co_await read_records(run, false));
+    co_return co_await run.blocking(
+        [all, records, request, write] { return write_history(all, records, request, write); });
   }
   const bool lists = request.verb == "ls";
   if (!lists && request.verb != "get")

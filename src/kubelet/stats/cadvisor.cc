@@ -156,7 +156,7 @@ std::string cadvisor_metrics(const Sample& sample, int cores) {
       .add(root, files.capacity);
   Family(out, "container_fs_usage_bytes", "gauge",
          "Number of bytes that are consumed by the container on this filesystem.", sample.at)
-      .add(root, files.capacity - files.available);
+      .add(root, files.used);
   add_traffic(groups, sample.at, out);
   add_stalls(groups, sample.at, out);
   Family(out, "machine_cpu_cores", "gauge", "Number of logical CPU cores.", std::nullopt).add("", cores);

@@ -9,8 +9,7 @@ void UsageHistory::add(rt::WallTime at, const NodeUsage& usage) {
   if (!looks_.empty() && at < looks_.back().at) clear();
   std::int64_t written = 0;
   for (const auto& disk : usage.usage.disks) written += disk.written_bytes;
-  looks_.push_back({at, usage.usage.cpu_ns, usage.usage.working_set,
-                    usage.files.capacity - usage.files.available, written});
+  looks_.push_back({at, usage.usage.cpu_ns, usage.usage.working_set, usage.files.used, written});
   while (looks_.front().at < at - kKept) looks_.pop_front();
 }
 

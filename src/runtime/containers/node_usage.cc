@@ -138,8 +138,8 @@ NodeUsage read_node_usage(const std::string& data_dir) {
   std::erase_if(out.interfaces, [](const InterfaceUsage& each) { return each.name.starts_with("veth"); });
   out.threads = read_thread_count();
   if (const auto disk = disk_space(data_dir); disk.ok()) {
-    out.files = {disk->size, disk->free, disk->inodes, std::min(disk->free_inodes, disk->inodes),
-                 device_of(data_dir)};
+    out.files = {disk->size,          disk->free, disk->inodes, std::min(disk->free_inodes, disk->inodes),
+                 device_of(data_dir), disk->used};
     out.usage.disks = traffic_of(read_file("/proc/diskstats").value_or(""), out.files.device);
   }
   return out;

@@ -84,6 +84,9 @@ def literals(pattern, *files):
     return sorted(found)
 
 
+READ_CLUSTER = ("/console/findings", "/console/connections", "/console/history")
+
+
 def of_path(name, path, access, port=API_PORT):
     for way, client in (READS | {"unfinished": WRITES["unfinished"]}).items():
         yield Flood(f"{name} {way}", "GET", path, client, access, port)
@@ -98,7 +101,7 @@ def all_floods(api, node):
     for path in [*literals(r'"(/[\w./-]+)"', *front), "/openapi/v3/api/v1", "/mk/v1/health"]:
         yield from of_path(path, path, {"nonResourceAttributes": {"verb": "get", "path": path}})
     for path in [*literals(r'"(/console[\w./-]*)"', "console/pages.cc"), "/console/console.js"]:
-        access = access_to("list", "pods", namespace=NAMESPACE) if path == "/console/findings" else None
+        access = access_to("list", "pods", namespace=NAMESPACE) if path in READ_CLUSTER else None
         yield from of_path(path, f"{path}?namespace={NAMESPACE}", access)
     kubelet = "kubelet/server/kubelet_server.cc"
     below = [("stats/" if each == "summary" else "metrics/") + each for each in literals(r'parts\[1\] == "(\w+)"', kubelet)]
