@@ -210,13 +210,13 @@ class Console(unittest.TestCase):
             "ingress": [{"from": [rule("talks"), {"ipBlock": {"cidr": "192.0.2.0/24"}}]}], "egress": [{"to": [rule("nobody")]}]}})
         self.addCleanup(self.cluster.api.delete, policies + "/front")
         self.show("/network")
-        self.page.sees("guarded, ")
-        self.page.click("front", ".picture button")
-        self.page.sees(f"Ingress allowed to front\nsome addresses outside the cluster\n{self.space}/talks\n"
-                       "Egress allowed from front\nnone")
+        self.page.sees("guarded")
+        front = self.cluster.pods(self.space, "app=front")[0]["metadata"]["name"]
+        self.page.click(front, ".picture button")
+        self.page.sees(f"May connect to {front}", f"{self.space}/talks", "192.0.2.0/24", "cluster DNS, and to\n\nNone.")
         self.page.click("talks", ".picture button")
-        self.page.sees("Ingress allowed to talks\nsome addresses outside the cluster\nEgress allowed from talks\n",
-                       "any source, inside or outside")
+        self.page.sees("May connect to talks", "any other address")
+        self.assertNotIn("/front", self.page.run("document.querySelector('.peers table').innerText"))
 
     def create(self, path, body):
         name = self.cluster.api.create(path, body)["metadata"]["name"]
@@ -232,7 +232,7 @@ class Console(unittest.TestCase):
         self.create(self.core + "/services", {"metadata": {"name": "traefik"},
                                               "spec": {"type": "LoadBalancer", "ports": [{"port": 80}]}})
         self.show("/network")
-        self.page.sees("HTTPRoute has no Gateway", "Ingress loses port 80 to traefik")
+        self.page.sees("HTTPRoute has no Gateway", "Ingress PortUnavailable")
         self.show("/")
         self.page.sees("the Service wbe does not exist")
 
@@ -336,12 +336,23 @@ class Console(unittest.TestCase):
         path = f"/apis/apps/v1/namespaces/{self.space}/deployments/front"
         self.show(path)
         self.allow_changes()
+        self.cluster.api.patch("merge", path, {"spec": {"paused": True}})
+        self.page.sees("paused")
         self.page.click("Restart")
+        self.page.sees("The Deployment is paused")
+        self.page.click("Close")
+        self.cluster.api.patch("merge", path, {"spec": {"paused": False}})
+        eventually(lambda: "Rollout\npaused" not in self.page.text())
+        self.page.click("Restart")
+        self.page.sees("restartedAt")
+        self.page.click("Restart", "dialog button")
         eventually(lambda: "annotations" in self.object(path)["spec"]["template"]["metadata"], 20, "the restart")
         self.page.click("Pods wanted", "input")
         self.page.run("(() => { const wanted = document.querySelector('.scale input'); wanted.value = 2; "
                       "wanted.dispatchEvent(new Event('input', {bubbles: true})); })()")
         self.page.click("Scale")
+        self.page.sees("+   replicas: 2")
+        self.page.click("Scale", "dialog button")
         eventually(lambda: self.object(path)["spec"]["replicas"] == 2, 20, "two replicas")
 
     def test_it_opens_the_browser_by_a_file_as_arguments_are_for_all_to_read(self):
@@ -397,11 +408,9 @@ class Console(unittest.TestCase):
         page.sees("Sign in")
         page.run("document.querySelector('input').focus()")
         page.type(token + "\n")
-        page.sees("Not checked (no permission to list): servers, health, nodes, heartbeats, pods")
-        page.run(f"location.hash = {self.core + '/pods'!r}")
+        page.sees("Not checked (no permission to list)", "front", "Running")
+        page.click("Pods")
         page.sees("talks", "Running")
-        page.run("location.hash = '/'")  # now of this namespace
-        page.sees("Not checked (no permission to list): servers, health, nodes, heartbeats, volumes, classes", "Running")
         page.run("location.hash = '/api/v1/nodes'")
         page.sees('nodes is forbidden: User "system:serviceaccount:')
         page.click("Allow changes")
@@ -419,7 +428,8 @@ class Console(unittest.TestCase):
     def test_an_openid_issuer_signs_people_in(self):
         page = self.open_server()
         page.click("Sign in at " + self.cluster.flags[2].partition("//")[2])
-        page.sees("Not checked (no permission to list)")
+        page.sees("Enter a namespace that you may read")
+        self.assertNotIn("APIUnavailable", page.text())
         self.assertNotIn("code", page.run("location.href"))
         page.run("location.hash = '/api/v1/nodes'")
         page.sees('nodes is forbidden: User "ann"')

@@ -65,6 +65,23 @@ class Operations(unittest.TestCase):
         self.assertEqual([each["metadata"]["name"] for each in self.api.get(OPERATIONS)["items"]], ["ended", "late"])
         self.assertEqual(page.problems(), [])
 
+    def test_the_claim_of_a_cancelled_restore_is_deleted_on_request(self):
+        claims = "/api/v1/namespaces/default/persistentvolumeclaims"
+        claim = self.api.create(claims, {"metadata": {"name": "copy"}, "spec": {
+            "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}})
+        made = self.api.create(OPERATIONS, {
+            "apiVersion": "storage.mk.io/v1", "kind": "VolumeOperation", "metadata": {"name": "restore"},
+            "spec": {"type": "Restore", "namespace": "default", "claim": "orders", "toClaim": "copy"}})
+        self.api.replace(OPERATIONS + "/restore/status", made | {"status": {
+            "phase": "Copying", "volumes": [{"namespace": "default", "claim": "copy", "claimObject": claim}]}})
+        page = self.open_volumes("restorer", self.cluster.kubeconfig)
+        page.click("Allow changes")
+        page.click("Cancel")
+        page.click("Delete the new claim copy, which would stay without data")
+        page.click("Cancel the operation")
+        eventually(lambda: not self.api.get(claims)["items"])
+        self.assertEqual(self.api.request("GET", OPERATIONS + "/restore").status, 404)
+
     def test_a_user_who_may_not_list_them_sees_the_volumes(self):
         for words in ("serviceaccount viewer", "clusterrole viewer --verb=list,watch --resource=persistentvolumes",
                       "clusterrolebinding viewer --clusterrole=viewer --serviceaccount=default:viewer"):

@@ -292,6 +292,7 @@ class Pages(unittest.TestCase):
                                   (good.replace("  ", "\t"), "Tabs are not allowed"),
                                   (good.replace("  ", "\u00a0\u00a0"), "Line 4 is indented with no-break spaces"),
                                   (good.replace("kind", "sort"), "line 1 has no kind"), ("# nothing", "has no objects"),
+                                  (good.replace("prices", "2048"), "needs quotes around its metadata.name"),
                                   (good.replace("ConfigMap", "Map"), "no kind Map in v1"),
                                   (good.replace("\ndata", "\ndada"), "dada"), (good, ".data.soup")):
             self.dry_run(manifest, message)
@@ -337,9 +338,10 @@ class Pages(unittest.TestCase):
         self.api.create(APPS + "/deployments", deployment("idle", 0, spec={"schedulerName": "none"}))
         self.show(path, "0 of 0 ready")
         self.page.press("r", "2", "Enter")
+        self.page.click("Scale", "dialog button")
         self.page.sees("0 of 2 ready")
         self.page.press("Escape", "Delete")
-        self.wait_texts("dialog :focus", ["Cancel"])
+        self.wait_texts("dialog :focus", ["Close"])
         self.page.click("Delete", "dialog button")
         self.wait_place(APPS + "/deployments")
         self.assertFalse(self.exists(path))
@@ -350,6 +352,7 @@ class Pages(unittest.TestCase):
             "schedule": "0 3 * * *", "suspend": True, "jobTemplate": {"spec": {"template": template}}}})
         self.show(BATCH + "/cronjobs/report", "0 3 * * *", "Suspended\nyes", "Jobs 0")
         self.page.click("Run now")
+        self.page.click("Run now", "dialog button")
         self.page.sees("Succeeded\n1 of 1")
         name = re.search(r"report-manual-\w+", self.page.text()).group()
         self.page.click("CronJob report")
@@ -366,7 +369,10 @@ class Pages(unittest.TestCase):
         self.addCleanup(self.api.delete, node)
         self.addCleanup(agent.host.end)
         there = {"nodeSelector": {"kubernetes.io/hostname": agent.host.name}, "terminationGracePeriodSeconds": 0}
-        self.api.create(CORE + "/pods", pod("alone", spec=there))
+        self.api.create(CORE + "/persistentvolumeclaims", {"metadata": {"name": "local"}, "spec": {
+            "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}}})
+        volumes = [{"name": "local", "persistentVolumeClaim": {"claimName": "local"}}]
+        self.api.create(CORE + "/pods", pod("alone", spec=there | {"volumes": volumes}))
         for path, body in (
             (APPS + "/daemonsets", workload("DaemonSet", "daemon", spec=there)),
             (APPS + "/statefulsets", workload("StatefulSet", "cache", spec=there | {"volumes": [{"name": "a", "emptyDir": {}}]})),
@@ -379,6 +385,7 @@ class Pages(unittest.TestCase):
         self.show(POLICY + "/poddisruptionbudgets/keep", "1, and 1 needed")
         self.show(node, "Pods 3")
         self.page.click("Drain")
+        self.page.sees("they stay Pending until it is uncordoned: default/alone")
         for question, name in (("Leave the pods of DaemonSets running", daemon),
                                ("Delete the data in emptyDir volumes", "cache-0"),
                                ("Delete pods that no controller will replace", "alone")):
@@ -388,10 +395,18 @@ class Pages(unittest.TestCase):
         self.assertNotIn("unschedulable", self.api.get(node)["spec"])
         self.page.click("Drain", "dialog button")
         self.page.sees("default/alone Evicted", "default/cache-0 Waiting", "budget keep needs 1 healthy pods")
+        self.page.reload()
+        self.page.sees("default/cache-0 Waiting", "budget keep needs 1 healthy pods")
         must_be_ready(self.cluster.pod("default", "cache-0"))
         self.api.patch("merge", POLICY + "/poddisruptionbudgets/keep", {"spec": {"minAvailable": 0}})
         self.page.sees("The node is drained.", "SchedulingDisabled")
         self.wait_texts(".grid [data-row]", [daemon])
         self.page.click("Close")
         self.page.click("Uncordon")
+        self.page.click("Uncordon", "dialog button")
         self.page.sees("Schedulable\nyes", "Pods 2")
+        self.cluster.mk_kubectl("delete", "pvc", "local")
+        eventually(lambda: len(self.api.get("/api/v1/persistentvolumes")["items"]) == 1, 30, "the end of its volume")
+        agent.process.stop()
+        self.page.reload()
+        self.page.sees("The present usage is not available", "Processor unknown now")

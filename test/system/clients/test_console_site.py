@@ -3,6 +3,7 @@
 With MK_PICTURES=FOLDER the tests also save what they see, at the width of a laptop and of a phone.
 """
 
+import json
 import os
 import pathlib
 from typing import Any
@@ -12,6 +13,7 @@ from lab.backups import CLAIMS, BackupCase
 from lab.browser import Browser
 from lab.fixture import SEES, deployment, pod
 from lab.manual import shell
+from lab.sftp import SftpServer
 from lab.wait import eventually
 from test_console import start_console
 from test_console_pages import CLIPPED
@@ -27,9 +29,14 @@ class Site(BackupCase):
     def setUp(self) -> None:
         self.destination = self.directory()
         alerts = {"alert_receiver": "webhook+http://127.0.0.1:9/hook"} if "silences" in self.id() else {}
-        self.cluster = self.site(self.destination, site_name="Bakery North", **alerts)
         desk = fixture.lab.host("desk")
         self.addCleanup(desk.end)
+        settings = {"backup_destination": self.destination}
+        if "remote" in self.id():
+            server = SftpServer(desk)
+            self.destination = str(server.folder / "backups")
+            settings = {"backup_destination": server.url + "/backups", "backup_ssh_config": server.ssh_config}
+        self.cluster = self.site(self.destination, site_name="Bakery North", **settings, **alerts)
         browser = Browser(desk)
         self.addCleanup(browser.end)
         self.page = browser.open(start_console(desk, "admin", self.cluster.kubeconfig))
@@ -63,6 +70,7 @@ class Site(BackupCase):
         page.click("Allow changes")
         shell(cluster, "mk backup password")
         page.click("Back up now")
+        page.click("Back up")
         page.sees("Backup 1 is saved", "1 of 2", "Opted out", seconds=60)
 
         shell(cluster, "kubectl set resources deployment orders --requests cpu=250")
@@ -86,7 +94,7 @@ class Site(BackupCase):
             pack.unlink()
         self.refusal(cluster, "mk backup check")
         page.run("location.reload()")
-        page.sees("0 of 2", "the backups are missing or have a problem", seconds=40)
+        page.sees("0 of 2", "its backup is damaged", seconds=40)
 
     def test_disks_addresses_and_silences_are_shown_and_a_compose_file_is_named(self) -> None:
         cluster, page = self.cluster, self.page
@@ -98,6 +106,7 @@ class Site(BackupCase):
         page.sees(address, "iB free", "all reasons in namespace shop until", "mk kubectl uncordon", seconds=60)
         self.fits_both_widths("status")
         page.resize(width=390, height=800)
+        self.assertLess(page.run("document.querySelector('.first td a').getBoundingClientRect().bottom"), 400)
         self.assertNotIn("mk kubectl uncordon", page.text())
         page.run("document.querySelectorAll('.unfold').forEach((each, index) => setTimeout(() => each.click(), 50 * index))")
         page.sees("mk kubectl uncordon")
@@ -120,6 +129,12 @@ class Site(BackupCase):
         note.write_text("newer")
         page.run(f"location.hash = '{CLAIMS.format('default')}/orders'")
         page.sees("Backups 1", "Its data moves to the trash")
+        os.rename(self.destination, self.destination + "-unplugged")
+        page.reload()
+        page.sees("mount its disk")
+        os.rename(self.destination + "-unplugged", self.destination)
+        page.reload()
+        page.sees("Backups 1")
         page.click("Allow changes")
         self.fits_both_widths("claim")
         page.click("Restore")
@@ -141,3 +156,42 @@ class Site(BackupCase):
         self.fits_both_widths("undelete")
         page.click("Create the claim")
         eventually(lambda: (self.path(cluster, "orders") / "note").read_text() == "newer", 60, "the undeleted claim")
+
+    def test_a_remote_backup_stays_visible_and_brings_back_a_deleted_claim(self) -> None:
+        cluster, page = self.cluster, self.page
+        waits = json.dumps(["sh", "-c", "until [ -e /orders/go ]; do sleep 0.1; done"])
+        self.run_app(cluster, "orders", annotations={"pre.hook.backup.velero.io/command": waits,
+                                                     "pre.hook.backup.velero.io/timeout": "10m"})
+        page.click("Allow changes")
+        page.click("Back up now")
+        page.double_click("Back up")
+        eventually(lambda: "running" in cluster.api.get("/mk/v1/backup"))
+        page.reload()
+        page.sees("A backup is running", "sftp://")
+        self.assertNotIn("Back up now", page.text())
+        (self.path(cluster, "orders") / "go").write_text("saved")
+        page.sees("1 of 1, the oldest", "Back up now", seconds=60)
+        self.assertEqual(self.numbers(cluster), [1])
+
+        shell(cluster, "kubectl delete deployment/orders pvc/orders")
+        eventually(lambda: not cluster.api.get("/api/v1/persistentvolumes")["items"], 60, "the end of the volume")
+        page.click("Storage")
+        page.click("Backups")
+        page.sees("Saved claims without a volume 1")
+        page.click("default/orders")
+        page.click("Restore")
+        page.run("document.querySelector('dialog input').select()")
+        page.type("orders\n")
+        page.click("Create the claim")
+        page.sees("The data is back", seconds=60)
+        self.assertEqual((self.path(cluster, "orders") / "go").read_text(), "saved")
+        page.click("Close")
+
+        pack = min(pathlib.Path(self.destination).glob("volumes/*/data/*/*"), key=lambda each: each.stat().st_size)
+        content = pack.read_bytes()
+        pack.write_bytes(bytes([content[0] ^ 1]) + content[1:])
+        self.refusal(cluster, "mk backup check")
+        page.reload()
+        page.click("Restore")
+        page.sees("This copy is damaged")
+        self.assertNotIn("consistent", page.text())

@@ -133,6 +133,20 @@ class Page:
         eventually(lambda: self.run(f"(() => {{ const found = {find}; found?.click(); return Boolean(found); }})()"), seconds,
                    f"something called {name} in the page")
 
+    def double_click(self, name):
+        """The mouse stays at the button's place, whatever the page shows there after the first click."""
+        middle = (f"((button) => {{ button.scrollIntoView({{block: 'center'}}); const box = button.getBoundingClientRect(); "
+                  "return {x: box.x + box.width / 2, y: box.y + box.height / 2}; })"
+                  f"([...document.querySelectorAll('button:enabled')].find((each) => each.textContent === {json.dumps(name)}))")
+        place = eventually(lambda: self.run(middle), 20, f"the button {name}")
+        for count in (1, 2):
+            for kind in ("mousePressed", "mouseReleased"):
+                self.call("Input.dispatchMouseEvent", type=kind, button="left", clickCount=count, **place)
+
+    def reload(self):
+        self.run("window.isOld = true; location.reload()")
+        eventually(lambda: self.run("!window.isOld && document.readyState === 'complete'"), 20, "the reloaded page")
+
     def type(self, text):
         """Into what has the focus; a line's end is the key Enter."""
         for index, line in enumerate(text.split("\n")):

@@ -3,7 +3,7 @@
 import type { JSX } from 'preact';
 import { ago, Facts, Table } from './facts';
 import type { Status } from './findings';
-import { Section, usePaged } from './parts';
+import { Section, Unavailable, usePaged } from './parts';
 
 export function Alerts({ status }: { status?: Status }): JSX.Element | null {
   const { receivers = [], items = [], silences = [] } = status?.alerts ?? {};
@@ -21,7 +21,7 @@ export function Alerts({ status }: { status?: Status }): JSX.Element | null {
     </div>
   ));
   const rows = shown.map((each) => [each.subject, each.reason, each.silenced ? `${each.status}, silenced` : each.status, ago(each.since)]);
-  if (status.unknown.alerts) return <Section title="Alerts"><p class="none">Unknown: {status.unknown.alerts}.</p></Section>;
+  if (status.unknown.alerts) return <Unavailable what="The list of alerts" error={status.unknown.alerts} />;
   return (
     <Section title="Alerts" count={items.length}>
       <Facts

@@ -2,7 +2,7 @@
 // the token of who has signed in.
 
 import { parse } from 'yaml';
-import { kept } from './store';
+import { kept, Store } from './store';
 
 /** `mk console` serves plain HTTP on loopback, a server always HTTPS. */
 export const isLocal = location.protocol === 'http:';
@@ -12,6 +12,10 @@ export const token = kept('token', '');
 
 /** "yes" while changes are allowed: for this visit, after somebody has said so. */
 export const mayChange = kept('change', '');
+token.listen(() => mayChange.set(''));
+
+/** Why the last session has ended. */
+export const sessionEnd = new Store('');
 
 export const TABLE = 'application/json;as=Table;v=v1;g=meta.k8s.io,application/json';
 
@@ -49,7 +53,10 @@ async function refusal(answer: Response): Promise<Refusal> {
     // It is plain text.
   }
   const message = status?.message ?? (text.trim() || `the server answered with ${answer.status}`);
-  if (answer.status === 401 && !isLocal) token.set(''); // it has ended
+  if (answer.status === 401 && !isLocal) {
+    sessionEnd.set('The token has expired or was revoked. Sign in again; what you have typed is kept.');
+    token.set('');
+  }
   return new Refusal(answer.status, message, status?.details?.causes);
 }
 
@@ -82,9 +89,8 @@ export async function get<T>(path: string, accept?: string, signal?: AbortSignal
   return JSON.parse(await ask(path, { accept, signal })) as T;
 }
 
-/** Changes some fields (RFC 7386). */
-export async function patch(path: string, fields: object): Promise<void> {
-  await ask(path, { method: 'PATCH', type: 'application/merge-patch+json', body: JSON.stringify(fields) });
+export function base64url(bytes: Uint8Array): string {
+  return btoa(String.fromCharCode(...bytes)).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '');
 }
 
 /** A WebSocket, which has no headers: the token goes among the protocols, as Kubernetes has it. */
@@ -92,8 +98,7 @@ export function socket(path: string, protocol: string): WebSocket {
   const url = new URL(path, location.href);
   url.protocol = isLocal ? 'ws:' : 'wss:';
   url.hash = '';
-  const bytes = String.fromCharCode(...new TextEncoder().encode(token.value));
-  const encoded = btoa(bytes).replace(/\+/g, '-').replace(/\//g, '_').replace(/=+$/, '');
+  const encoded = base64url(new TextEncoder().encode(token.value));
   const out = new WebSocket(url, [protocol, `base64url.bearer.authorization.k8s.io.${encoded}`]);
   out.binaryType = 'arraybuffer';
   return out;

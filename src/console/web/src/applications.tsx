@@ -2,14 +2,14 @@
 
 import type { JSX } from 'preact';
 import { ago, joined, link, Table } from './facts';
-import { type Feed, useObjects } from './feed';
+import { type Feed, useFeed } from './feed';
 import type { Application, Status } from './findings';
-import { Section, State, usePaged } from './parts';
+import { Section, State, Unavailable, usePaged } from './parts';
 
 /** Of the whole cluster; of one namespace for a user who may not see more. */
 export function useVisible(root: string, resource: string, ns: string, query = ''): Feed | undefined {
-  const all = useObjects(`${root}/${resource}${query}`);
-  const some = useObjects(all?.refusal?.status === 403 && ns ? `${root}/namespaces/${ns}/${resource}${query}` : undefined);
+  const all = useFeed(`${root}/${resource}${query}`);
+  const some = useFeed(all?.refusal?.status === 403 && ns ? `${root}/namespaces/${ns}/${resource}${query}` : undefined);
   return some ?? all;
 }
 
@@ -31,7 +31,8 @@ export function addressesOf(application: Application | undefined): JSX.Element[]
 function backupOf({ data }: Application): JSX.Element | string | undefined {
   if (data?.state === 'Saved') return <>Saved {ago(data.time)}</>;
   if (data?.state === 'NotSaved') return <span class="state bad">Not saved: {data.place}</span>;
-  return data?.state === 'OptedOut' ? 'Opted out' : data?.state;
+  if (data?.state === 'Unknown') return <span class="state unknown">Backup unknown: you may not list volumes</span>;
+  return data && 'Opted out';
 }
 
 export function Applications({ status }: { status?: Status }): JSX.Element | null {
@@ -45,11 +46,13 @@ export function Applications({ status }: { status?: Status }): JSX.Element | nul
     addressesOf(each),
     backupOf(each),
   ]);
-  const unknown = status.unknown.applications;
+  const { applications, addresses } = status.unknown;
+  if (applications) return <Unavailable what="The list of applications" error={applications} />;
   return (
-    <Section title="Applications" count={unknown ? undefined : status.applications.length}>
-      {unknown ? <p class="none">Unknown: {unknown}.</p> : <Table compact columns={['Name', 'Namespace', 'State', 'Ready pods', 'Address', 'Backup']} rows={rows} />}
+    <Section title="Applications" count={status.applications.length}>
+      <Table compact columns={['Name', 'Namespace', 'State', 'Ready pods', 'Address', 'Backup']} rows={rows} />
       {more}
+      <Unavailable what="The list of addresses" error={addresses} />
     </Section>
   );
 }

@@ -7,7 +7,7 @@ import { space, Spaces } from './lists';
 import { applyManifest, Outcome } from './manifest';
 import { Action } from './parts';
 import { pathOf } from './route';
-import { use } from './store';
+import { use, useDraft } from './store';
 import { Changes } from './yaml';
 
 const MOODS = { created: 'fine', changed: 'busy', unchanged: '', unchecked: '', refused: 'bad' };
@@ -31,7 +31,7 @@ function Result({
       <span class={`state ${MOODS[result]}`}>{dryRun && change ? `would be ${result}` : result}</span>
       {message ? <p class={result === 'refused' ? 'problem' : 'why'}>{message}</p> : null}
       {dryRun && change ? (
-        <details open={result === 'changed'}>
+        <details open={result === 'changed' && place?.resource !== 'secrets'}>
           <summary>Changes</summary>
           <Changes {...change} />
         </details>
@@ -42,12 +42,15 @@ function Result({
 
 export function CreatePage(): JSX.Element {
   const allowed = use(mayChange);
-  const [input, setInput] = useState({ text: '', ns: space.value || 'default', force: false });
+  const [empty] = useState({ text: '', ns: space.value || 'default', force: false });
+  const [input = empty, setInput] = useDraft<typeof empty>('manifest');
   const [last, setLast] = useState<{ input: typeof input; dryRun: boolean; outcomes: Outcome[] }>();
   const editor = useRef<HTMLTextAreaElement>(null);
   useEffect(() => editor.current?.focus(), []);
-  const run = async (dryRun: boolean) =>
+  const run = async (dryRun: boolean) => {
+    editor.current?.focus();
     setLast({ input, dryRun, outcomes: await applyManifest(input.text, { ...input, dryRun }) });
+  };
   // A dry run counts only for the input that it has checked.
   const shown = last?.input === input ? last : undefined;
   const refused = shown?.outcomes.filter(({ result }) => result === 'refused') ?? [];
@@ -81,6 +84,7 @@ export function CreatePage(): JSX.Element {
           spellcheck={false}
           autocapitalize="off"
           wrap="off"
+          value={input.text}
           onInput={(event) => setInput({ ...input, text: event.currentTarget.value })}
         />
         {shown ? (

@@ -9,6 +9,7 @@ import { EventList, useEventsOf } from './events';
 import { ago, chips, Fact, Facts, items, joined, kindLink, KindView, pairs, Table } from './facts';
 import { Feed, Row, Thing } from './feed';
 import { concerns, Findings, useReport } from './findings';
+import { History } from './history';
 import * as cluster from './kinds/cluster';
 import * as configuration from './kinds/configuration';
 import * as network from './kinds/network';
@@ -151,6 +152,7 @@ export function Details({ place, feed, row }: { place: Place; feed: Feed; row: R
         <Metadata object={object} />
       </section>
       <Sections object={object} />
+      {application ? <History of={application} version={`${object.status?.observedGeneration} ${application.restarts}`} /> : null}
       {hasConditions(object) ? <Conditions object={object} /> : null}
       <Section title="Events" count={events?.loaded ? events.rows.size : undefined}>
         <EventList feed={events} pageSize={20} />

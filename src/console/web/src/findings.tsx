@@ -3,9 +3,9 @@
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { get, mayChange, token } from './api';
+import { Change, Confirm } from './confirm';
 import { fullName, splitApiVersion } from './discovery';
-import { Copied } from './parts';
-import { Repair, RepairRequest } from './repair';
+import { Copied, Opens } from './parts';
 import { pathOf, Place } from './route';
 import { kept, Store, use } from './store';
 import { now } from './words';
@@ -31,7 +31,7 @@ export interface Finding extends Statement {
   severity: 'critical' | 'warning' | 'note';
   repairs?: boolean;
   decision?: boolean;
-  requests?: RepairRequest[];
+  requests?: Change[];
   consequences?: Statement[];
 }
 
@@ -42,6 +42,7 @@ export interface Application {
   state: string;
   ready: number;
   wanted: number;
+  restarts: number;
   addresses: string[];
   data?: { state: string; time?: string; place?: string }; // absent if it writes to no place
 }
@@ -50,7 +51,8 @@ export interface Application {
 export interface Status {
   problems: number;
   applications: Application[];
-  nodes: { name: string; disk?: { capacityBytes: number; availableBytes: number } }[];
+  nodes: { name: string; disk?: { percent: number; usedBytes: number; availableBytes: number } }[];
+  onlyNamespace?: string;
   alerts?: {
     receivers: { name: string; error: string }[];
     items: { subject: string; reason: string; status: string; since: string; silenced: boolean }[];
@@ -59,8 +61,15 @@ export interface Status {
   unknown: Record<string, string | undefined>; // why a part is missing
 }
 
+/** An item of `mk volume list -o json`. */
+export interface Volume extends Record<'volume' | 'claim' | 'node' | 'state' | 'lastBackup' | 'backup', string> {
+  notSavedReason?: string;
+  copies?: { node: string; state: string; primary: boolean; outdatedSince: string; problem: string }[];
+}
+
 export interface Report {
   status: Status;
+  volumes: Volume[];
   site: string;
   findings: Finding[];
   unread: string[]; // what this user may not read
@@ -83,8 +92,18 @@ export const site = kept('site', '');
 let wantedNamespace: string | undefined;
 let isExamining = false;
 
+/** The namespace of a service account's token. Those of `mk kubeconfig token` are all in kube-system. */
+function namespaceOfToken(): string {
+  try {
+    const claims = JSON.parse(atob(token.value.split('.')[1]!.replaceAll('-', '+').replaceAll('_', '/')));
+    return claims['kubernetes.io'].namespace.replace(/^kube-system$/, '');
+  } catch {
+    return '';
+  }
+}
+
 async function examine(ns: string): Promise<void> {
-  wantedNamespace = ns;
+  wantedNamespace = ns || namespaceOfToken();
   if (isExamining) return;
   isExamining = true;
   while (wantedNamespace !== undefined) {
@@ -104,11 +123,17 @@ async function examine(ns: string): Promise<void> {
 }
 
 /** It asks again when `version` changes. `ns` is examined for a user who may not see all namespaces. */
-export function useReport(version: number, ns: string): Examination {
+export function useReport(version: unknown, ns: string): Examination {
   const period = Math.floor(use(now) / LATER);
   useEffect(() => void examine(ns), [version, ns, period]);
   const last = use(latest);
   return last.user === token.value && Date.now() - last.time < TIMEOUT ? last : {};
+}
+
+/** For a part of a page that has asked for the report already. */
+export function useLastReport(): Report | undefined {
+  const last = use(latest);
+  return last.user === token.value ? last.report : undefined;
 }
 
 function placeOf({ apiVersion, resource, namespace, name }: Reference): Place {
@@ -134,7 +159,7 @@ function Subject({ of: { about, object } }: { of: Statement }): JSX.Element {
 
 function Cure({ finding: { cure, command = '', repairs, decision, requests, object } }: { finding: Finding }): JSX.Element {
   const comment = cure.slice(command.length).replace(/^\s*# /, '');
-  const isLog = object?.resource === 'pods' && command.includes(' logs ');
+  const isLog = object && command.includes(' logs ');
   const allowed = use(mayChange);
   return (
     <div class="cure">
@@ -142,7 +167,11 @@ function Cure({ finding: { cure, command = '', repairs, decision, requests, obje
       <div>
         {comment ? <p class="why">{comment}</p> : null}
         {command ? <Copied text={command} /> : null}
-        {allowed && requests ? <Repair requests={requests} effect={comment} /> : null}
+        {allowed && requests ? (
+          <Opens text="Dry run">
+            <Confirm title={`The repair ${comment}`} verb="Apply the repair" requests={requests} />
+          </Opens>
+        ) : null}
         {isLog ? <a href={`#${pathOf(placeOf(object))}?logs`}>Open the log</a> : null}
       </div>
     </div>

@@ -1,6 +1,7 @@
 // The first page: is all well, and if not, what is there to do.
 
 import type { JSX } from 'preact';
+import { useEffect } from 'preact/hooks';
 import { Alerts } from './alerts';
 import { Applications, useVisible } from './applications';
 import { cellText } from './columns';
@@ -14,7 +15,8 @@ import { Missing, Problem, Section, State, usePaged } from './parts';
 import { DataSafety } from './safety';
 import { Servers } from './servers';
 import { use } from './store';
-import { bytes, mood, plural } from './words';
+import { diskOf } from './usage';
+import { mood, plural } from './words';
 
 /** How many rows are in which state, the worst first. */
 function counts(feed: Feed | undefined, column: string): [string, number][] {
@@ -45,11 +47,6 @@ function States({ feed, list }: { feed?: Feed; list: string }): JSX.Element {
   );
 }
 
-function diskOf(node: string, site: Status | undefined): JSX.Element | undefined {
-  const disk = site?.nodes.find(({ name }) => name === node)?.disk;
-  return disk && <Meter share={1 - disk.availableBytes / disk.capacityBytes} text={`${bytes(disk.availableBytes)} free`} />;
-}
-
 /** The nodes that are not Ready come first. */
 function NodeUsage({ feed, site }: { feed?: Feed; site?: Status }): JSX.Element {
   const { columns } = useUsageColumns({ group: '', version: 'v1', resource: 'nodes', ns: '', name: '' });
@@ -74,65 +71,69 @@ function NodeUsage({ feed, site }: { feed?: Feed; site?: Status }): JSX.Element 
   );
 }
 
-function problemsIn(report: Report | undefined): number {
-  return report?.status.problems ?? 0;
-}
-
-function headline(report: Report | undefined): string {
-  if (!report) return 'Checking the cluster';
-  if (problemsIn(report)) return `${plural(problemsIn(report), 'thing is', 'things are')} wrong`;
-  if (report.unchecked?.length) return 'No problems in what could be checked';
-  return report.unread.length ? 'No problems in the resources that you can read' : 'No problems found';
-}
-
-/** Without the objects' contents, which a large list does not need here. */
-function usePods(ns: string): Feed | undefined {
-  const all = useFeed('/api/v1/pods');
-  const some = useFeed(all?.refusal && ns ? `/api/v1/namespaces/${ns}/pods` : undefined);
-  return some ?? all;
+function headline({ status, unchecked, unread }: Report): [text: string, mood: string] {
+  if (status.problems) return [`${plural(status.problems, 'thing is', 'things are')} wrong`, 'bad'];
+  if (unread.includes('deployments')) return ['Enter a namespace that you may read', ''];
+  const starting = status.applications.filter(({ state }) => state !== 'Ready' && state !== 'Stopped').length;
+  if (starting) return [`${plural(starting, 'application is', 'applications are')} not ready yet`, 'busy'];
+  if (unread.length) return ['No problems in the resources that you can read', 'fine'];
+  return [unchecked?.length ? 'No problems in what could be checked' : 'No problems found', 'fine'];
 }
 
 export function Glance(): JSX.Element {
   const ns = use(space);
   const nodes = useObjects('/api/v1/nodes');
-  const pods = usePods(ns);
-  const warnings = useVisible('/api/v1', 'events', ns, '?fieldSelector=type%3DWarning');
+  const pods = useVisible('/api/v1', 'pods', ns);
+  const warnings = useVisible('/api/v1', 'events', ns, '?fieldSelector=type%3DWarning&includeObject=Object');
   const isCurrent = ({ involvedObject: { kind, uid } }: Thing) => kind !== 'Pod' || !uid || Boolean(pods?.rows.has(uid));
   const published = [
     useVisible('/apis/apps/v1', 'deployments', ns),
     useVisible('/api/v1', 'services', ns),
+    useFeed('/api/v1/persistentvolumes'),
     useVisible('/apis/networking.k8s.io/v1', 'ingresses', ns),
   ];
   const version = [nodes, pods, warnings, ...published].reduce((sum, feed) => sum + (feed?.version ?? 0), 0);
   const { report, error } = useReport(version, ns);
-  const isWrong = Boolean(error) || problemsIn(report) > 0;
+  const isLimited = report?.unread.includes('namespaces');
+  const own = isLimited && report?.status.onlyNamespace;
+  useEffect(() => space.set(space.value || own || ''), [own]);
+  const [text, tone] = report
+    ? headline(report)
+    : error
+      ? ['The cluster could not be checked', 'bad']
+      : ['Checking the cluster', ''];
   return (
     <>
-      <div role="status">
-        <h1 class={`headline ${isWrong ? 'bad' : report ? 'fine' : ''}`}>
-          {error ? 'The cluster could not be checked' : headline(report)}
-        </h1>
+      <div role="status" class="first">
+        <h1 class={`headline ${tone}`}>{text}</h1>
+        {isLimited ? (
+          <div class="tools">
+            <Spaces ns={ns} choose={(next) => space.set(next)} />
+          </div>
+        ) : null}
       </div>
       {error ? <Problem error={error} /> : null}
       <Findings findings={report?.findings} brief />
+      <div class="first">
+        <Applications status={report?.status} />
+      </div>
       {report?.unread.length ? (
-        <div class="tools none">
-          <span>Not checked (no permission to list): {report.unread.join(', ')}.</span>
-          <Spaces ns={ns} choose={(next) => space.set(next)} />
-        </div>
+        <details class="none">
+          <summary>Not checked (no permission to list): {plural(report.unread.length, 'resource')}</summary>
+          {report.unread.join(', ')}
+        </details>
       ) : null}
       {report?.unchecked?.map((what) => (
         <p class="none">Not checked: {what}</p>
       ))}
-      <Applications status={report?.status} />
-      <DataSafety />
-      <Section title="Nodes" count={nodes?.rows.size}>
+      {report ? <DataSafety report={report} /> : null}
+      <Section title="Nodes" count={nodes?.loaded ? nodes.rows.size : undefined}>
         <NodeUsage feed={nodes} site={report?.status} />
       </Section>
       <div class="pair">
         <Alerts status={report?.status} />
-        <Section title="Pods" count={pods?.rows.size}>
-          <States feed={pods} list="#/api/v1/pods" />
+        <Section title="Pods" count={pods?.loaded ? pods.rows.size : undefined}>
+          <States feed={pods} list={isLimited && ns ? `#/api/v1/namespaces/${ns}/pods` : '#/api/v1/pods'} />
         </Section>
       </div>
       <Servers />

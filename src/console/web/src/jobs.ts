@@ -30,7 +30,6 @@ export interface JobResult {
 
 interface Job {
   finished: boolean;
-  activity?: string;
   notes?: string[];
   error?: string;
   result?: JobResult;
@@ -52,40 +51,40 @@ export interface ClaimCopy {
   why?: string;
 }
 
-export async function destinations(signal: AbortSignal): Promise<Destination[]> {
-  return (await get<{ items: Destination[] }>(BACKUP, undefined, signal)).items;
-}
+type Summary = { items: Destination[]; running?: { activity: string; doneBytes: number; totalBytes: number } };
+export const backupSummary = (signal: AbortSignal): Promise<Summary> => get(BACKUP, undefined, signal);
 
 /** The job continues on the server if the page is closed. Each answer waits a second for its end. */
-export async function runJob(verb: string, request: object, show: (activity: string) => void): Promise<JobResult> {
+export async function runJob(verb: string, request: object): Promise<JobResult> {
   const { id } = JSON.parse(await ask(`${BACKUP}/${verb}`, { method: 'POST', body: JSON.stringify(request) })) as { id: string };
   for (;;) {
-    const { finished, activity, notes = [], error, result } = await get<Job>(`${BACKUP}/${id}`);
+    const { finished, notes = [], error, result } = await get<Job>(`${BACKUP}/${id}`);
     if (error) throw new Error(error);
     if (finished) return { ...result, notes: [...new Set([...notes, ...(result?.notes ?? [])])] };
-    show(activity ?? '');
   }
 }
 
 interface OperationStatus {
   phase: string;
   stalled?: boolean;
+  progress?: string;
   message?: string;
   volumes?: JobItem[];
 }
 
-async function lastStatus(name: string): Promise<OperationStatus> {
+async function lastStatus(name: string, show: (progress: string) => void): Promise<OperationStatus> {
   for (;;) {
     const { status } = await get<{ status: OperationStatus }>(`${OPERATIONS}/${name}`);
     if (status.stalled || ['Succeeded', 'Failed', 'Cancelled'].includes(status.phase)) return status;
+    show(`${status.phase} ${status.progress ?? ''}`);
     await new Promise((resume) => setTimeout(resume, 500));
   }
 }
 
 /** Starts a restore or an undelete, and returns when each of its VolumeOperations has ended or stalled. */
-export async function runOperation(spec: object): Promise<JobResult> {
-  const started = await runJob('operation', spec, () => undefined);
-  const ends = await Promise.all((started.operations ?? []).map(lastStatus));
+export async function runOperation(spec: object, show: (progress: string) => void): Promise<JobResult> {
+  const started = await runJob('operation', spec);
+  const ends = await Promise.all((started.operations ?? []).map((name) => lastStatus(name, show)));
   const errors = ends
     .filter(({ phase }) => phase !== 'Succeeded')
     .map(({ phase, stalled, message }) => `${stalled ? 'The server keeps trying' : phase}: ${message}`);
@@ -93,14 +92,14 @@ export async function runOperation(spec: object): Promise<JobResult> {
   return { ...started, items: [...(started.items ?? []), ...done], error: errors.join(' ') };
 }
 
-export async function claimHistory(namespace: string, claim: string): Promise<ClaimCopy[]> {
+export async function readBackups<Line>(request: object): Promise<Line[]> {
   const call = async (verb: string, body: object) =>
     JSON.parse(await ask(`${BACKUP}/${verb}`, { method: 'POST', body: JSON.stringify(body), isReading: true })) as {
       id: string;
       base64?: string;
       last?: boolean;
     };
-  const { id } = await call('read', { verb: 'history', namespace, claim });
+  const { id } = await call('read', request);
   let bytes = '';
   try {
     for (let isLast = false; !isLast; ) {
@@ -115,5 +114,5 @@ export async function claimHistory(namespace: string, claim: string): Promise<Cl
   return text
     .split('\n')
     .filter(Boolean)
-    .map((line) => JSON.parse(line) as ClaimCopy);
+    .map((line) => JSON.parse(line) as Line);
 }

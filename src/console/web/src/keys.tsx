@@ -1,8 +1,8 @@
 // Keyboard shortcuts. An element names its key in `data-key`, and the links that j and k visit have `data-row`.
 
 import type { JSX } from 'preact';
-import { useEffect, useState } from 'preact/hooks';
-import { Dialog } from './parts';
+import { useEffect } from 'preact/hooks';
+import { Dialog, openDialog } from './parts';
 import { search } from './search';
 
 const HELP: [keys: string[], action: string][] = [
@@ -58,32 +58,20 @@ function onKeyDown(event: KeyboardEvent): void {
 }
 
 export function Shortcuts(): JSX.Element {
-  const [isOpen, setOpen] = useState(false);
   useEffect(() => {
     addEventListener('keydown', onKeyDown);
     return () => removeEventListener('keydown', onKeyDown);
   }, []);
+  const help = (
+    <Dialog title="Keyboard shortcuts" dismissible>
+      <dl class="keys">
+        {HELP.flatMap(([keys, action]) => [<dt>{keys.map((key) => <kbd>{key}</kbd>)}</dt>, <dd>{action}</dd>])}
+      </dl>
+    </Dialog>
+  );
   return (
-    <>
-      <button class="wide" data-key="?" aria-label="Keyboard shortcuts" title="Keyboard shortcuts" onClick={() => setOpen(true)}>
-        ?
-      </button>
-      {isOpen ? (
-        <Dialog title="Keyboard shortcuts" close={() => setOpen(false)} dismissible>
-          <dl class="keys">
-            {HELP.map(([keys, action]) => (
-              <>
-                <dt>
-                  {keys.map((key) => (
-                    <kbd>{key}</kbd>
-                  ))}
-                </dt>
-                <dd>{action}</dd>
-              </>
-            ))}
-          </dl>
-        </Dialog>
-      ) : null}
-    </>
+    <button class="wide" data-key="?" aria-label="Keyboard shortcuts" onClick={() => openDialog.set(help)}>
+      ?
+    </button>
   );
 }

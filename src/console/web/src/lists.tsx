@@ -3,17 +3,19 @@
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { discover, fullName, resources } from './discovery';
-import { objects, useFeed, useObjects } from './feed';
+import { objects, useFeed } from './feed';
 import { Findings, useReport } from './findings';
 import { Grid } from './grid';
+import { backupSummary } from './jobs';
 import { needsWholeObjects } from './metrics';
 import { Missing, Problem, Section } from './parts';
+import { usePolled } from './poll';
 import { go, pathOf, Place, Route } from './route';
 import { kept, use } from './store';
 import { Network } from './network';
 import { Operations } from './operations';
 import { DeletedVolumes } from './recovery';
-import { Backups, isMirrored, lastBackup, Mirrors } from './volumes';
+import { Backups, Mirrors } from './volumes';
 
 /** The namespace that is looked at; "" for all. */
 export const space = kept('namespace', '');
@@ -120,6 +122,10 @@ export function ListPage({ route, place }: { route: Route; place: Place }): JSX.
   const path = pathOf(place);
   const feed = useFeed(needsWholeObjects(place) ? `${path}?includeObject=Object` : path);
   const [filter, setFilter] = useState(decodeURIComponent(route.view));
+  const keepFilter = (text: string) => {
+    setFilter(text);
+    history.replaceState(null, '', `#${route.path}?${encodeURIComponent(text)}`);
+  };
   const kind = chapter?.kinds.find(({ group, resource }) => group === place.group && resource === place.resource);
   const everywhere = kind?.everywhere ?? resources.value.some((each) => fullName(each) === fullName(place) && !each.namespaced);
   const current = useSpace(everywhere ? undefined : place.ns);
@@ -136,7 +142,7 @@ export function ListPage({ route, place }: { route: Route; place: Place }): JSX.
       {kind?.resource === 'persistentvolumes' ? <Operations /> : null}
       <div class="tools">
         {everywhere ? null : <Spaces ns={place.ns} choose={choose} />}
-        <Filter hint="Filter: text, label=value" value={filter} set={setFilter} />
+        <Filter hint="Filter: text, label=value" value={filter} set={keepFilter} />
       </div>
       {feed?.rows.size || feed?.loaded ? null : <Missing feed={feed} />}
       {feed && (feed.loaded || feed.rows.size) ? (
@@ -152,19 +158,22 @@ export function useSpace(ns: string | undefined): string {
   return use(space);
 }
 
-/** The tabs of Storage that appear once a volume has something to show. `reasons` selects their findings. */
+/** The tabs of Storage that appear once a volume has the annotation `mark`, if any. `reasons` selects their findings. */
 export const VOLUME_PAGES = new Map([
-  ['/backups', { title: 'Backups', has: lastBackup, reasons: /Backup|Restore/, List: Backups }],
-  ['/mirrors', { title: 'Mirrored volumes', has: isMirrored, reasons: /^Mirror/, List: Mirrors }],
+  ['/backups', { title: 'Backups', mark: 'mk.io/last-backup', reasons: /Backup|Restore/, List: Backups }],
+  ['/mirrors', { title: 'Mirrored volumes', mark: 'mk.io/mirror', reasons: /^Mirror/, List: Mirrors }],
+  ['/trash', { title: 'Trash', mark: '', reasons: /Trash/, List: DeletedVolumes }],
 ]);
 
 function Tabs({ chapter, current, ns }: { chapter: Chapter; current: string; ns: string }): JSX.Element | null {
   const tabs = chapter.kinds.map((kind) => ({ title: kind.title, link: linkOf(kind, ns), on: kind.resource === current }));
   if (chapter.title === 'Network') tabs.unshift({ title: 'Picture', link: '#/network', on: current === '' });
   const volumes = objects(useFeed(chapter.title === 'Storage' ? '/api/v1/persistentvolumes' : undefined));
-  for (const [path, { title, has }] of VOLUME_PAGES)
-    if (current === path || volumes.some(has)) tabs.push({ title, link: `#${path}`, on: current === path });
-  if (chapter.title === 'Storage') tabs.push({ title: 'Trash', link: '#/trash', on: current === '/trash' });
+  const hasBackups = usePolled(chapter.title === 'Storage' ? 'backups' : undefined, Infinity, backupSummary).value?.items.length;
+  for (const [path, { title, mark }] of chapter.title === 'Storage' ? VOLUME_PAGES : []) {
+    const isUsed = !mark || (hasBackups && path === '/backups') || volumes.some(({ metadata }) => metadata.annotations?.[mark]);
+    if (isUsed || current === path) tabs.push({ title, link: `#${path}`, on: current === path });
+  }
   if (tabs.length < 2) return null;
   return (
     <nav class="tabs" aria-label={chapter.title}>
@@ -192,8 +201,8 @@ export function NetworkPage(): JSX.Element {
 }
 
 export function VolumePage({ path }: { path: string }): JSX.Element {
-  const { title, reasons, List } = VOLUME_PAGES.get(path)!;
-  const feed = useObjects('/api/v1/persistentvolumes');
+  const { title, mark, reasons, List } = VOLUME_PAGES.get(path)!;
+  const feed = useFeed('/api/v1/persistentvolumes');
   const { report, error } = useReport(feed?.version || 1, '');
   return (
     <>
@@ -201,17 +210,7 @@ export function VolumePage({ path }: { path: string }): JSX.Element {
       <Tabs chapter={CHAPTERS.find((each) => each.title === 'Storage')!} current={path} ns={use(space)} />
       {error ? <Problem error={error} /> : null}
       <Findings findings={report?.findings.filter(({ reason }) => reasons.test(reason))} />
-      {feed?.loaded ? <List volumes={objects(feed)} /> : <Missing feed={feed} />}
-    </>
-  );
-}
-
-export function TrashPage(): JSX.Element {
-  return (
-    <>
-      <h1>Trash</h1>
-      <Tabs chapter={CHAPTERS.find((each) => each.title === 'Storage')!} current="/trash" ns={use(space)} />
-      <DeletedVolumes />
+      {!mark || (feed?.loaded && report) ? <List volumes={report?.volumes ?? []} /> : <Missing feed={feed} />}
     </>
   );
 }

@@ -2,7 +2,7 @@
 
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { isLocal, token } from './api';
+import { base64url, isLocal, sessionEnd, token } from './api';
 import { Action, Problem } from './parts';
 
 interface SignIn {
@@ -19,14 +19,7 @@ const STATE = 'sign-in'; // what this tab remembers while it is away
 
 const here = () => location.origin + location.pathname;
 
-function encoded(bytes: Uint8Array): string {
-  return btoa(String.fromCharCode(...bytes))
-    .replace(/\+/g, '-')
-    .replace(/\//g, '_')
-    .replace(/=+$/, '');
-}
-
-const random = () => encoded(crypto.getRandomValues(new Uint8Array(32)));
+const random = () => base64url(crypto.getRandomValues(new Uint8Array(32)));
 
 async function json<T>(url: string, options?: RequestInit): Promise<T> {
   const answer = await fetch(url, options);
@@ -49,7 +42,7 @@ async function leave(signIn: SignIn): Promise<void> {
     redirect_uri: here(),
     scope: 'openid profile email groups',
     state,
-    code_challenge: encoded(new Uint8Array(digest)),
+    code_challenge: base64url(new Uint8Array(digest)),
     code_challenge_method: 'S256',
   };
   for (const [name, value] of Object.entries(asked)) url.searchParams.set(name, value);
@@ -72,12 +65,25 @@ async function comeBack(signIn: SignIn, answer: URLSearchParams): Promise<void> 
   });
   const { token_endpoint: endpoint } = await endpointsOf(signIn);
   const { id_token: given } = await json<{ id_token: string }>(endpoint, { method: 'POST', body });
+  await signInWith(given);
+}
+
+async function signInWith(given: string): Promise<void> {
+  if (/[^!-~]/.test(given)) throw new Error('The token has a space or a character that no token has. Copy all of it again.');
+  const answer = await fetch('/api', { headers: { Authorization: `Bearer ${given}` } });
+  if (answer.status === 401) throw new Error('The server refuses the token: it is incomplete, has expired or was revoked.');
   token.set(given);
+}
+
+/** Nothing of this user stays in the tab. */
+export function signOut(): void {
+  sessionStorage.clear();
+  location.reload();
 }
 
 export function Login(): JSX.Element {
   const [signIn, setSignIn] = useState<SignIn>();
-  const [error, setError] = useState<unknown>();
+  const [error, setError] = useState<unknown>(sessionEnd.value);
   useEffect(() => {
     if (isLocal) return;
     const answer = new URLSearchParams(location.search);
@@ -99,7 +105,8 @@ export function Login(): JSX.Element {
     );
   const enter = (event: SubmitEvent) => {
     event.preventDefault();
-    token.set(String(new FormData(event.target as HTMLFormElement).get('token')).trim());
+    const typed = String(new FormData(event.target as HTMLFormElement).get('token'));
+    signInWith(typed.trim().replace(/^Bearer\s+/i, '')).catch(setError);
   };
   return (
     <main class="login">

@@ -3,6 +3,7 @@
 import type { JSX } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { lines, pause, Refusal, request } from './api';
+import { items } from './facts';
 import { Thing } from './feed';
 import { Action } from './parts';
 import { pathOf } from './route';
@@ -22,11 +23,8 @@ interface Source {
 /** Containers that have begun to write. */
 function sourcesOf(pods: Thing[]): Source[] {
   return pods.flatMap(({ metadata, spec, status }) =>
-    [
-      ...(status?.initContainerStatuses ?? []),
-      ...(status?.containerStatuses ?? []),
-      ...(status?.ephemeralContainerStatuses ?? []),
-    ]
+    [status?.initContainerStatuses, status?.containerStatuses, status?.ephemeralContainerStatuses]
+      .flatMap(items)
       .filter((each: Thing) => each.containerID)
       .map((each: Thing) => ({
         ns: metadata.namespace ?? '',
@@ -187,6 +185,12 @@ export function Logs({ name, pods }: { name: string; pods: Thing[] }): JSX.Eleme
     }
   }, [wanted.map(({ life }) => life).join(), only, previous]);
 
+  const waiting = pods.flatMap(({ metadata, status }) => {
+    const reasons = items(status?.containerStatuses).map(
+      ({ name, state }) => state?.waiting && `${name}: ${state.waiting.reason}`,
+    );
+    return (reasons.length ? reasons.filter(Boolean) : [status?.phase]).map((reason) => `${metadata.name} (${reason})`);
+  });
   const search = (text: string) => {
     setFilter(text);
     paper.current?.filter(text);
@@ -198,7 +202,7 @@ export function Logs({ name, pods }: { name: string; pods: Thing[] }): JSX.Eleme
           <span>Container</span>
           <select value={only} onChange={(event) => setOnly(event.currentTarget.value)}>
             <option value="">all</option>
-            {labels.map((label) => (
+            {[...new Set([...labels, only || []].flat())].map((label) => (
               <option key={label}>{label}</option>
             ))}
           </select>
@@ -216,6 +220,8 @@ export function Logs({ name, pods }: { name: string; pods: Thing[] }): JSX.Eleme
         </label>
         <Action text="Download" disabled={!wanted.length} run={() => download(name, wanted, previous)} />
       </div>
+      {only && !wanted.length ? <p class="busy">{only} is gone, so its log has ended. Choose another container.</p> : null}
+      {waiting.length ? <p class="busy">Not running: {waiting.slice(0, 5).join(', ')}</p> : null}
       <div class="paper" role="log" aria-live="off" aria-label="Log" tabIndex={0} ref={frame} />
     </div>
   );

@@ -11,10 +11,10 @@ import { lost } from './feed';
 import { site } from './findings';
 import { Glance } from './glance';
 import { Shortcuts } from './keys';
-import { chapterOf, CHAPTERS, Everything, linkOf, ListPage, NetworkPage, space, TrashPage, VOLUME_PAGES, VolumePage } from './lists';
-import { Login } from './login';
+import { chapterOf, CHAPTERS, Everything, linkOf, ListPage, NetworkPage, space, VOLUME_PAGES, VolumePage } from './lists';
+import { Login, signOut } from './login';
 import { ObjectPage } from './object';
-import { Problem } from './parts';
+import { closeDialog, openDialog, Problem } from './parts';
 import { usePolled } from './poll';
 import { pathOf, Route, route } from './route';
 import { Search, search } from './search';
@@ -26,7 +26,6 @@ function Page({ at }: { at: Route }): JSX.Element {
   if (path === '/network') return <NetworkPage />;
   if (path === '/everything') return <Everything />;
   if (path === '/create') return <CreatePage />;
-  if (path === '/trash') return <TrashPage />;
   if (VOLUME_PAGES.has(path)) return <VolumePage path={path} />;
   if (place?.name) return <ObjectPage key={path} route={at} place={place} />;
   if (place && ['events', 'events.events.k8s.io'].includes(fullName(place))) return <EventsPage place={place} />;
@@ -48,8 +47,7 @@ class Guard extends Component<{ children: ComponentChildren }, { error?: unknown
 
 function Menu({ at }: { at: Route }): JSX.Element {
   const ns = use(space);
-  const isStorage = at.path === '/trash' || VOLUME_PAGES.has(at.path);
-  const chapter = at.path === '/network' ? 'Network' : isStorage ? 'Storage' : chapterOf(at.place)?.title;
+  const chapter = at.path === '/network' ? 'Network' : VOLUME_PAGES.has(at.path) ? 'Storage' : chapterOf(at.place)?.title;
   const entries = [
     { title: 'Cluster', link: '#/', on: at.path === '/' },
     ...CHAPTERS.map(({ title, kinds }) => ({
@@ -82,11 +80,13 @@ function App(): JSX.Element {
   const main = useRef<HTMLElement>(null);
   useEffect(() => {
     main.current?.scrollTo(0, 0);
+    return closeDialog;
   }, [at.path]);
   useEffect(() => {
     document.title = [at.place?.name || at.place?.resource, name, 'mk'].filter(Boolean).join(' - ');
   }, [at.path, name]);
   const credential = use(token);
+  const dialog = use(openDialog);
   usePolled(credential || undefined, 60, discover);
   use(resources); // Links depend on them.
   if (!credential) return <Login />;
@@ -107,20 +107,21 @@ function App(): JSX.Element {
         </a>
         {isLost ? (
           <span class="lost" role="status">
-            The connection is lost; trying again
+            The connection is lost, so this page is stale; trying again
           </span>
         ) : null}
         <label class="switch">
           <input type="checkbox" role="switch" checked={Boolean(changes)} onChange={() => mayChange.set(changes ? '' : 'yes')} />{' '}
           Allow changes
         </label>
-        {isLocal ? null : <button onClick={() => token.set('')}>Sign out</button>}
+        {isLocal ? null : <button onClick={signOut}>Sign out</button>}
         <Shortcuts />
       </header>
       <Search />
       <Menu at={at} />
-      <main tabIndex={-1} ref={main}>
-        <Guard key={at.path}>
+      {dialog}
+      <main tabIndex={-1} ref={main} class={isLost ? 'stale' : undefined}>
+        <Guard key={credential + at.path}>
           <Page at={at} />
         </Guard>
       </main>
@@ -128,11 +129,4 @@ function App(): JSX.Element {
   );
 }
 
-// The address that `mk console` prints has the key to it; nothing of it stays in the history.
-const key = /^#key=(\w+)/.exec(location.hash)?.[1];
-if (key) {
-  token.set(key);
-  history.replaceState(null, '', location.pathname);
-  route.set({ path: '/', view: '' });
-}
 render(<App />, document.getElementById('app')!);

@@ -50,7 +50,10 @@ function entriesOf(node: unknown, object: Thing | null, source: string): Entry[]
   if (!kind && Object.values<Thing | null>(object.services ?? {}).some((service) => service?.image ?? service?.build))
     throw new Error('This is a Docker Compose file, not a Kubernetes manifest; `kompose convert -f FILE` converts it.');
   for (const [field, value] of Object.entries({ apiVersion, kind, 'metadata.name': metadata?.name ?? metadata?.generateName }))
-    if (!value || typeof value !== 'string') throw new Error(`The object at line ${lineAt(source, start)} has no ${field}.`);
+    if (!value || typeof value !== 'string')
+      throw new Error(
+        `The object at line ${lineAt(source, start)} ${value ? `needs quotes around its ${field}` : `has no ${field}`}.`,
+      );
   const column = start - source.lastIndexOf('\n', start) - 1;
   return [{ object, text: `${' '.repeat(column)}${source.slice(start, end)}` }];
 }

@@ -35,15 +35,34 @@ export function useMetrics(resource: 'pods' | 'nodes' | undefined, ns = '', quer
 
 const NODE_TIMEOUT = 10_000; // milliseconds
 
-async function readyNodes(signal: AbortSignal): Promise<string[]> {
-  return items((await get<Thing>('/api/v1/nodes', undefined, signal)).items)
-    .filter((node) => items(node.status?.conditions).some(({ type, status }) => type === 'Ready' && status === 'True'))
-    .map(({ metadata }) => metadata.name);
+/** Gives `take` each node's answer at `path`. Returns the nodes that have none, which hold up no other. */
+export async function askNodes(
+  nodes: string[] | 'all',
+  path: string,
+  signal: AbortSignal,
+  take: (answer: Thing, node: string) => void,
+): Promise<string[]> {
+  const all = nodes === 'all' ? items((await get<Thing>('/api/v1/nodes', undefined, signal)).items) : [];
+  const silent = all.filter((node) => !isReady(node)).map(({ metadata }) => metadata.name);
+  await inParallel(nodes === 'all' ? all.filter(isReady).map(({ metadata }) => metadata.name) : nodes, async (node) => {
+    try {
+      const limited = AbortSignal.any([signal, AbortSignal.timeout(NODE_TIMEOUT)]);
+      take(await get<Thing>(`/api/v1/nodes/${node}/proxy/${path}`, undefined, limited), node);
+    } catch (error) {
+      if (error instanceof Refusal && error.status === 403) throw error;
+      silent.push(node);
+    }
+  });
+  return silent;
+}
+
+export function isReady({ status }: Thing): boolean {
+  return items(status?.conditions).some((each) => each.type === 'Ready' && each.status === 'True');
 }
 
 /** A kubelet measures the volume's whole file system, which a local-path volume shares. The share is that of `df`. */
 function volumeReading({ usedBytes = 0, availableBytes }: Thing): Reading {
-  const share = availableBytes ? usedBytes / (usedBytes + availableBytes) : 1;
+  const share = availableBytes ? Math.ceil((100 * usedBytes) / (usedBytes + availableBytes)) / 100 : 1;
   return { amount: share, share, text: `${percent(share)}, ${availableBytes ? `${bytes(availableBytes)} free` : 'full'}` };
 }
 
@@ -51,16 +70,9 @@ function volumeReading({ usedBytes = 0, availableBytes }: Thing): Reading {
 export function useVolumeUsage(nodes: string[] | 'all' | undefined): Polled<Map<string, Reading>> {
   return usePolled(nodes && JSON.stringify(nodes), 20, async (signal) => {
     const usage = new Map<string, Reading>();
-    await inParallel(nodes === 'all' ? await readyNodes(signal) : nodes!, async (node) => {
-      try {
-        const limited = AbortSignal.any([signal, AbortSignal.timeout(NODE_TIMEOUT)]);
-        const summary = await get<Thing>(`/api/v1/nodes/${node}/proxy/stats/summary`, undefined, limited);
-        for (const volume of items(summary.pods).flatMap((pod) => items(pod.volume)))
-          if (volume.pvcRef && volume.availableBytes !== undefined) usage.set(keyOf(volume.pvcRef), volumeReading(volume));
-      } catch (error) {
-        // A node that does not answer leaves only its own volumes unmeasured.
-        if (error instanceof Refusal && error.status === 403) throw error;
-      }
+    await askNodes(nodes!, 'stats/summary', signal, ({ pods }) => {
+      for (const volume of items(pods).flatMap((pod) => items(pod.volume)))
+        if (volume.pvcRef && volume.availableBytes !== undefined) usage.set(keyOf(volume.pvcRef), volumeReading(volume));
     });
     return usage;
   });

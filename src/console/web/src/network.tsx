@@ -2,11 +2,31 @@
 
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import { Feed, objects, Thing, useObjects } from './feed';
-import { Missing, Section } from './parts';
+import { get } from './api';
+import { items, link, Table } from './facts';
+import { objects, Thing, useFeed, useObjects } from './feed';
+import { concerns, Finding, useReport } from './findings';
+import { ingressPaths } from './kinds/network';
+import { keyOf } from './metrics';
+import { Missing, Section, Unavailable } from './parts';
+import { usePolled } from './poll';
 import { linkTo } from './route';
-import { Policies, selects, Workload } from './policies';
-import { plural } from './words';
+
+/** As doctor::connections_of() has them. */
+interface Peer {
+  namespace?: string; // of a pod
+  name: string;
+  ports: string;
+  unknownPorts?: string;
+  cause?: string;
+}
+
+interface Connections {
+  pods: { namespace: string; name: string; state: string }[];
+  unknown: string[];
+  ingress?: Peer[];
+  egress?: Peer[];
+}
 
 interface Box {
   id: string;
@@ -17,60 +37,23 @@ interface Box {
   problem?: string; // why no traffic takes this way
 }
 
-/** Pods by what made them; a Deployment's name is its ReplicaSets' without their hash. */
-function workloadsOf(pods: Thing[]): Workload[] {
-  const out = new Map<string, Workload>();
-  for (const { metadata, status } of pods) {
-    if (['Succeeded', 'Failed'].includes(status?.phase)) continue;
-    const { namespace: ns = '', labels = {} } = metadata;
-    const owner = metadata.ownerReferences?.find(({ controller }) => controller);
-    const hash = labels['pod-template-hash'];
-    const isDeployment = owner?.kind === 'ReplicaSet' && hash !== undefined && owner.name.endsWith(`-${hash}`);
-    const name = isDeployment ? owner.name.slice(0, -hash.length - 1) : (owner?.name ?? metadata.name);
-    const link = isDeployment
-      ? linkTo('apps/v1', 'Deployment', name, ns)
-      : linkTo(owner?.apiVersion ?? 'v1', owner?.kind ?? 'Pod', name, ns);
-    const id = `${ns}/${name}`;
-    const known = out.get(id) ?? { id, ns, name, link, labels, addresses: [], count: 0 };
-    known.count++;
-    known.addresses.push(...((status?.podIPs ?? []) as Thing[]).map(({ ip }) => ip as string));
-    out.set(id, known);
-  }
-  return [...out.values()].sort((one, other) => (one.id < other.id ? -1 : 1));
-}
-
-function servicesOf(services: Thing[], workloads: Workload[]): Box[] {
+function servicesOf(services: Thing[], slices: Thing[]): Box[] {
   return services.map(({ metadata, spec }) => ({
     id: `${metadata.namespace}/${metadata.name}`,
     title: metadata.name,
     note: ((spec.ports ?? []) as Thing[]).map(({ port }) => port).join(', '),
     link: linkTo('v1', 'Service', metadata.name, metadata.namespace),
-    to: spec.selector
-      ? workloads
-          .filter(
-            ({ ns, labels }) => ns === metadata.namespace && selects({ matchLabels: spec.selector } as unknown as Thing, labels),
-          )
-          .map(({ id }) => id)
-      : [],
+    to: slices
+      .filter(
+        (each) =>
+          keyOf({ ...each.metadata, name: each.metadata.labels?.['kubernetes.io/service-name'] ?? '' }) === keyOf(metadata),
+      )
+      .flatMap(({ endpoints }) => items(endpoints).flatMap(({ targetRef }) => (targetRef ? [keyOf(targetRef)] : []))),
   }));
 }
 
-function addressesOf({ status }: Thing): string[] {
-  return ((status?.loadBalancer?.ingress ?? []) as Thing[]).map((each) => (each.ip ?? each.hostname) as string);
-}
-
-/** A load balancer with port 80 on the same address takes the traffic before mk's gateway sees it. */
-function problemOfIngress(ingress: Thing, services: Thing[]): string | undefined {
-  const addresses = addressesOf(ingress);
-  if (!addresses.length) return 'has no address';
-  const shadow = services.find(
-    (each) =>
-      ingress.spec.ingressClassName === 'mk' &&
-      ((each.spec.ports ?? []) as Thing[]).some(({ port }) => port === 80) &&
-      addressesOf(each).some((address) => addresses.includes(address)),
-  );
-  return shadow && `loses port 80 to ${shadow.metadata.name}`;
-}
+/** The findings of an Ingress that gets no traffic. */
+const CLOSING = ['NotServed', 'PortUnavailable'];
 
 function problemOfRoute({ status }: Thing): string | undefined {
   const conditions = ((status?.parents ?? []) as Thing[]).flatMap((parent) => (parent.conditions ?? []) as Thing[]);
@@ -78,7 +61,7 @@ function problemOfRoute({ status }: Thing): string | undefined {
 }
 
 /** Ingresses, HTTPRoutes, and Services that are open to the outside by themselves. */
-function entrancesOf(ingresses: Thing[], routes: Thing[], services: Thing[], allServices: Thing[]): Box[] {
+function entrancesOf(ingresses: Thing[], routes: Thing[], services: Thing[], findings: Finding[] = []): Box[] {
   const named = (apiVersion: string, kind: string, { metadata }: Thing, hosts: string[], names: string[]): Box => ({
     id: `${kind}/${metadata.namespace}/${metadata.name}`,
     title: hosts.filter(Boolean).join(', ') || metadata.name,
@@ -88,14 +71,13 @@ function entrancesOf(ingresses: Thing[], routes: Thing[], services: Thing[], all
   });
   return [
     ...ingresses.map((each) => {
-      const rules = (each.spec.rules ?? []) as Thing[];
-      const backends = [
-        each.spec.defaultBackend,
-        ...rules.flatMap((rule) => ((rule.http?.paths ?? []) as Thing[]).map(({ backend }) => backend)),
-      ];
-      const names = backends.map((backend) => backend?.service?.name as string).filter(Boolean);
-      const hosts = rules.map(({ host }) => host);
-      return { ...named('networking.k8s.io/v1', 'Ingress', each, hosts, names), problem: problemOfIngress(each, allServices) };
+      const paths = ingressPaths(each);
+      const names = paths.flatMap(({ backend }) => backend?.service?.name ?? []);
+      const hosts = [...new Set(paths.map(({ host = '' }) => host))];
+      const { namespace: ns = '', name } = each.metadata;
+      const place = { group: 'networking.k8s.io', version: 'v1', resource: 'ingresses', ns, name };
+      const problem = findings.find((finding) => CLOSING.includes(finding.reason) && concerns(finding, place))?.reason;
+      return { ...named('networking.k8s.io/v1', 'Ingress', each, hosts, names), problem };
     }),
     ...routes.map((each) => {
       const backends = ((each.spec.rules ?? []) as Thing[]).flatMap((rule) => (rule.backendRefs ?? []) as Thing[]);
@@ -148,63 +130,48 @@ function Lines({ from, to, column }: { from: Box[]; to: { id: string }[]; column
   );
 }
 
-function Peers({
-  title,
-  all,
-  outside,
-  peers,
-}: {
-  title: string;
-  all: boolean;
-  outside: boolean;
-  peers: Workload[];
-}): JSX.Element {
+function Peers({ title, peers }: { title: string; peers: Peer[] }): JSX.Element {
+  const rows = peers.map((peer) => [
+    peer.namespace ? link('v1', 'Pod', peer.name, peer.namespace, keyOf(peer)) : peer.name,
+    peer.ports,
+    peer.cause && (
+      <>
+        <span class="state unknown">perhaps {peer.unknownPorts}</span> {peer.cause}
+      </>
+    ),
+  ]);
   return (
-    <div>
+    <div class="bounded">
       <h3>{title}</h3>
-      {all ? (
-        <p>any source, inside or outside the cluster</p>
-      ) : (
-        <ul>
-          {outside ? <li>some addresses outside the cluster</li> : null}
-          {peers.map(({ id, link }) => (
-            <li key={id}>
-              <a href={link}>{id}</a>
-            </li>
-          ))}
-          {!outside && !peers.length ? <li>none</li> : null}
-        </ul>
-      )}
+      <Table columns={['Peer', 'Ports', 'Unknown']} rows={rows} />
     </div>
   );
 }
 
 export function Network({ ns }: { ns: string }): JSX.Element {
   const at = (group: string, resource: string) => `${group}${ns ? `/namespaces/${ns}` : ''}/${resource}`;
-  const pods = useObjects('/api/v1/pods');
+  const slices = useObjects(at('/apis/discovery.k8s.io/v1', 'endpointslices'));
   const services = useObjects(at('/api/v1', 'services'));
-  const allServices = useObjects('/api/v1/services'); // a load balancer of any namespace can take the gateway's port
   const ingresses = useObjects(at('/apis/networking.k8s.io/v1', 'ingresses'));
   const routes = useObjects(at('/apis/gateway.networking.k8s.io/v1', 'httproutes'));
-  const rules = useObjects('/apis/networking.k8s.io/v1/networkpolicies');
-  const spaces = useObjects('/api/v1/namespaces');
+  const rules = useFeed(at('/apis/networking.k8s.io/v1', 'networkpolicies'));
+  const count = useFeed(at('/api/v1', 'pods'))?.rows.size;
+  const { report } = useReport(`${services?.version} ${ingresses?.version}`, ns);
   const [chosen, setChosen] = useState('');
-  const needed: (Feed | undefined)[] = [pods, services, rules];
-  const waiting = needed.find((feed) => !feed?.loaded);
-  if (needed.some((feed) => !feed?.loaded)) return <Missing feed={waiting} />;
+  const [namespace = '', name = ''] = (chosen || `${ns}/`).split('/');
+  const read = async (signal: AbortSignal) => ({
+    ...(await get<Connections>(`/console/connections?${new URLSearchParams({ namespace, name })}`, undefined, signal)),
+    chosen,
+  });
+  const { value, error } = usePolled(ns, 15, read, `${chosen} ${rules?.version} ${count}`);
+  if (error) return <Unavailable what="The picture" error={error} />;
+  if (!services?.loaded || !value) return <Missing feed={services?.loaded ? undefined : services} />;
 
-  const everybody = workloadsOf(objects(pods));
-  const workloads = everybody.filter((each) => !ns || each.ns === ns);
-  const middle = ordered(servicesOf(objects(services), workloads), workloads);
-  const left = ordered(entrancesOf(objects(ingresses), objects(routes), objects(services), objects(allServices)), middle);
-  const policies = new Policies(
-    objects(rules),
-    new Map(objects(spaces).map(({ metadata }) => [metadata.name, metadata.labels ?? {}])),
-  );
-  const selected = workloads.find(({ id }) => id === chosen);
-  const others = everybody.filter((each) => each !== selected);
-  const from = selected ? others.filter((each) => policies.may(each, selected)) : [];
-  const to = selected ? others.filter((each) => policies.may(selected, each)) : [];
+  const pods = value.pods.filter((each) => !ns || each.namespace === ns).map((each) => ({ ...each, id: keyOf(each) }));
+  const middle = ordered(servicesOf(objects(services), objects(slices)), pods);
+  const left = ordered(entrancesOf(objects(ingresses), objects(routes), objects(services), report?.findings), middle);
+  const { ingress, egress } = value.chosen === chosen ? value : ({} as Connections);
+  const sources = new Set(ingress?.map(keyOf));
   const where = (id: string) => (ns ? '' : `${id.split('/').at(-2)}: `);
   const box = (each: Box) => (
     <li key={each.id}>
@@ -226,43 +193,33 @@ export function Network({ ns }: { ns: string }): JSX.Element {
         <ul>{left.map(box)}</ul>
         <Lines from={left} to={middle} column={2} />
         <ul>{middle.map(box)}</ul>
-        <Lines from={middle} to={workloads} column={4} />
+        <Lines from={middle} to={pods} column={4} />
         <ul>
-          {workloads.map((each) => {
-            const guarded = policies.about(each, 'Ingress').length > 0;
-            const mark = !selected ? '' : each === selected ? 'chosen' : from.includes(each) ? 'may' : 'not';
-            return (
-              <li key={each.id} class={mark}>
-                <button aria-pressed={each === selected} onClick={() => setChosen(each === selected ? '' : each.id)}>
-                  {each.name}
-                </button>
-                <small>
-                  {where(each.id)}
-                  {guarded ? 'guarded' : 'open'}, {plural(each.count, 'pod')}
-                </small>
-              </li>
-            );
-          })}
+          {pods.map(({ id, name, state }) => (
+            <li key={id} class={id === chosen ? 'chosen' : !ingress ? '' : sources.has(id) ? 'may' : 'not'}>
+              <button aria-pressed={id === chosen} onClick={() => setChosen(id === chosen ? '' : id)}>
+                {name}
+              </button>
+              <small>
+                {where(id)}
+                {state}
+              </small>
+            </li>
+          ))}
         </ul>
       </div>
-      {selected ? (
+      {ingress && egress ? (
         <div class="pair peers" role="status">
-          <Peers
-            title={`Ingress allowed to ${selected.name}`}
-            all={!policies.about(selected, 'Ingress').length && from.length === others.length}
-            outside={policies.may(undefined, selected)}
-            peers={from}
-          />
-          <Peers
-            title={`Egress allowed from ${selected.name}`}
-            all={!policies.about(selected, 'Egress').length && to.length === others.length}
-            outside={policies.may(selected, undefined)}
-            peers={to}
-          />
+          <Peers title={`May connect to ${name}`} peers={ingress} />
+          <Peers title={`${name} may connect to cluster DNS, and to`} peers={egress} />
         </div>
       ) : (
-        <p class="none">Select pods to see which sources their NetworkPolicies allow.</p>
+        <p class="none">Select a pod to see which connections the NetworkPolicies allow.</p>
       )}
+      <Unavailable
+        what={`The list of ${value.unknown.join(' and ')}`}
+        error={value.unknown.length > 0 && 'you lack read permission'}
+      />
     </Section>
   );
 }

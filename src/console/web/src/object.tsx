@@ -10,6 +10,7 @@ import { objects, Row, Thing, useObjects } from './feed';
 import { space } from './lists';
 import { Logs } from './logs';
 import { Missing, State } from './parts';
+import { ClaimBackups } from './recovery';
 import { pathOf, Place, Route } from './route';
 import { labelQuery } from './selectors';
 import { use } from './store';
@@ -29,8 +30,9 @@ export function ObjectPage({ route, place }: { route: Route; place: Place }): JS
   const row = feed ? [...feed.rows.values()][0] : undefined;
   const [last, setLast] = useState<Row>();
   if (row && row !== last) setLast(row);
-  const shown = row ?? last;
-  const object = shown?.object;
+  const object = (row ?? last)?.object;
+  const [hasShell, setHasShell] = useState(false); // It keeps running behind the other tabs.
+  if (route.view === 'terminal' && !hasShell) setHasShell(true);
   const allowed = use(mayChange);
   const isPod = place.resource === 'pods' && place.group === '';
   const hasLogs = isPod || (WORKLOADS.includes(fullName(place)) && object?.spec?.selector);
@@ -74,7 +76,10 @@ export function ObjectPage({ route, place }: { route: Route; place: Place }): JS
         ))}
       </nav>
       <Missing feed={feed} />
-      {feed && shown && route.view === '' ? <Details place={place} feed={feed} row={shown} /> : null}
+      {feed && row && route.view === '' ? <Details place={place} feed={feed} row={row} /> : null}
+      {feed?.loaded && !row && fullName(place) === 'persistentvolumeclaims' ? (
+        <ClaimBackups namespace={place.ns} claim={place.name} />
+      ) : null}
       {object && route.view === 'yaml' ? <Yaml path={pathOf(place)} object={object} /> : null}
       {object && route.view === 'logs' ? (
         isPod ? (
@@ -83,7 +88,9 @@ export function ObjectPage({ route, place }: { route: Route; place: Place }): JS
           <WorkloadLogs ns={place.ns} object={object} />
         )
       ) : null}
-      {object && route.view === 'terminal' ? <Terminal pod={object} /> : null}
+      <div class="shell" hidden={route.view !== 'terminal'}>
+        {object && hasShell ? <Terminal pod={object} /> : null}
+      </div>
     </>
   );
 }

@@ -2,35 +2,35 @@
 
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import { ask, mayChange } from './api';
+import { mayChange } from './api';
+import { type Change, Confirm } from './confirm';
 import { ago, items, Table } from './facts';
 import { objects, type Thing, useObjects } from './feed';
 import { OPERATIONS } from './jobs';
-import { Action, Dialog, Section, State, Unavailable } from './parts';
+import { Opens, Section, State, Unavailable } from './parts';
+import { pathOf } from './route';
 import { use } from './store';
 
 const CANCELLABLE = ['Pending', 'Copying', 'Stopping', 'Verifying'];
 
-function Cancel({ name, uid }: { name: string; uid: string }): JSX.Element {
-  const [asks, setAsks] = useState(false);
-  const close = () => setAsks(false);
-  const cancel = () => ask(`${OPERATIONS}/${name}`, { method: 'DELETE', body: JSON.stringify({ preconditions: { uid } }) });
+/** A claim that a cancelled restore has created would stay without data. */
+function Cancel({ name, uid, volumes }: { name: string; uid: string; volumes: Thing[] }): JSX.Element {
+  const [deletes, setDeletes] = useState(false);
+  const created = volumes.filter(({ claimObject }) => claimObject);
+  const requests: Change[] = [
+    { method: 'DELETE', path: `${OPERATIONS}/${name}`, body: JSON.stringify({ preconditions: { uid } }) },
+  ];
+  for (const { namespace: ns, claim } of deletes ? created : [])
+    requests.push({ method: 'DELETE', path: pathOf({ resource: 'persistentvolumeclaims', ns, name: claim }), body: '{}' });
   return (
-    <>
-      <button type="button" class="danger" onClick={() => setAsks(true)}>
-        Cancel
-      </button>
-      {asks ? (
-        <Dialog title={`Cancel the operation ${name}?`} close={close}>
-          <div class="actions">
-            <button type="button" onClick={close}>
-              Let it continue
-            </button>
-            <Action text="Cancel the operation" tone="danger" run={() => cancel().then(close)} />
-          </div>
-        </Dialog>
+    <Confirm title={`Cancel the operation ${name}?`} verb="Cancel the operation" requests={requests}>
+      {created.length ? (
+        <label>
+          <input type="checkbox" checked={deletes} onChange={() => setDeletes(!deletes)} /> Delete the new claim{' '}
+          {created.map(({ claim }) => claim).join(', ')}, which would stay without data
+        </label>
       ) : null}
-    </>
+    </Confirm>
   );
 }
 
@@ -63,7 +63,11 @@ export function Operations({ claim }: { claim?: Thing }): JSX.Element | null {
         progress,
         message,
         ago(creationTimestamp),
-        allowed && !deletionTimestamp && CANCELLABLE.includes(phase) ? <Cancel key={uid} name={name} uid={uid} /> : undefined,
+        allowed && !deletionTimestamp && CANCELLABLE.includes(phase) ? (
+          <Opens key={uid} text="Cancel" tone="danger">
+            <Cancel name={name} uid={uid} volumes={spec.type === 'Restore' && spec.toClaim ? items(status.volumes) : []} />
+          </Opens>
+        ) : undefined,
       ];
     });
   return rows.length ? (

@@ -3,8 +3,9 @@
 import type { ComponentChildren, JSX } from 'preact';
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 
+import { Refusal } from './api';
 import { Feed } from './feed';
-import { use } from './store';
+import { Store, use } from './store';
 import { age, mood, now } from './words';
 
 export function Age({ since }: { since?: string }): JSX.Element {
@@ -33,7 +34,7 @@ export function Section({ title, children, count }: { title: string; children: C
 
 /** What is shown instead of a list that is not there yet, or that this user may not have. */
 export function Missing({ feed }: { feed?: Feed }): JSX.Element {
-  if (feed?.refusal) return <Problem error={feed.refusal} />;
+  if (feed?.refusal) return <Unavailable what="This list" error={feed.refusal} />;
   return feed?.loaded ? (
     <></>
   ) : (
@@ -53,11 +54,11 @@ export function Problem({ error }: { error: unknown }): JSX.Element {
 
 /** Says why a part is missing that the page can do without. */
 export function Unavailable({ what, error }: { what: string; error: unknown }): JSX.Element | null {
-  return error instanceof Error ? (
+  const isForbidden = (error instanceof Refusal && error.status === 403) || error === 'you lack read permission';
+  return error ? (
     <p class="why">
-      <small>
-        {what} is not available: {error.message}
-      </small>
+      <span class="state unknown">{isForbidden ? 'Not permitted' : 'Unknown'}</span> {what} is not available:{' '}
+      {error instanceof Error ? error.message : String(error)}
     </p>
   ) : null;
 }
@@ -70,10 +71,11 @@ interface ActionProps {
   shortcut?: string;
 }
 
-/** A button for what takes a moment and may be refused. */
+/** A button for what takes a moment and may be refused. The second click of a double click does nothing. */
 export function Action({ text, run, tone, disabled, shortcut }: ActionProps): JSX.Element {
   const [state, setState] = useState<{ busy?: boolean; error?: unknown }>({});
-  const start = () => {
+  const start = ({ detail }: MouseEvent) => {
+    if (detail > 1) return;
     setState({ busy: true });
     run().then(
       () => setState({}),
@@ -90,16 +92,30 @@ export function Action({ text, run, tone, disabled, shortcut }: ActionProps): JS
   );
 }
 
+/** The dialog of an action lives outside the page, so it keeps what it shows while the page follows the cluster. */
+export const openDialog = new Store<JSX.Element | undefined>(undefined);
+export const closeDialog = (): void => openDialog.set(undefined);
+
+export function Opens({ text, tone, shortcut, children }: Omit<ActionProps, 'run'> & { children: JSX.Element }): JSX.Element {
+  return (
+    <button class={tone} data-key={shortcut} onClick={() => openDialog.set(children)}>
+      {text}
+    </button>
+  );
+}
+
 interface DialogProps {
   title: string;
-  close: () => void;
+  close?: () => void;
   /** A click outside of it closes it too. */
   dismissible?: boolean;
+  /** The buttons beside Close. */
+  actions?: ComponentChildren;
   children: ComponentChildren;
 }
 
 /** It is open as long as it is rendered. */
-export function Dialog({ title, close, dismissible, children }: DialogProps): JSX.Element {
+export function Dialog({ title, close = closeDialog, dismissible, actions, children }: DialogProps): JSX.Element {
   const dialog = useRef<HTMLDialogElement>(null);
   useLayoutEffect(() => dialog.current?.showModal(), []);
   return (
@@ -112,6 +128,10 @@ export function Dialog({ title, close, dismissible, children }: DialogProps): JS
       <div>
         <h2>{title}</h2>
         {children}
+        <div class="actions" hidden={dismissible}>
+          <button onClick={close}>Close</button>
+          {actions}
+        </div>
       </div>
     </dialog>
   );

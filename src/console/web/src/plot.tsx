@@ -11,9 +11,11 @@ interface Props {
   write: (value: number) => string;
   /** The end of the value axis. By default it is a power of two, which suits bytes. */
   top?: number;
+  isStale: boolean;
 }
 
 const SHORTEST_SPAN = 60; // seconds
+const GAP = 150; // seconds without a sample, across which no line is drawn
 
 function clock(seconds: number, span: number): string {
   return new Date(seconds * 1000).toLocaleTimeString([], { hourCycle: 'h23', timeStyle: span < 300 ? 'medium' : 'short' });
@@ -25,17 +27,20 @@ function duration(seconds: number): string {
   return minutes >= 120 ? plural(Math.round(minutes / 60), 'hour') : plural(minutes, 'minute');
 }
 
-export function Plot({ title, series, write, top }: Props): JSX.Element {
+export function Plot({ title, series, write, top, isStale }: Props): JSX.Element {
   const [end, latest] = series.at(-1) ?? [Date.now() / 1000, undefined];
   const start = series[0]?.[0] ?? end;
   const span = Math.max(end - start, SHORTEST_SPAN);
   const most = Math.max(...series.map(([, value]) => value), 0);
   const ceiling = top ?? 2 ** Math.ceil(Math.log2(Math.max(most, 1024)));
   const x = (time: number) => (100 - ((end - time) / span) * 100).toFixed(2);
-  const points = series.map(([time, value]) => `${x(time)},${(100 - (value / ceiling) * 100).toFixed(2)}`).join(' ');
+  const step = (time: number, index: number) => (time - (series[index - 1]?.[0] ?? 0) > GAP ? 'M' : 'L');
+  const line = series.map(
+    ([time, value], index) => `${step(time, index)}${x(time)} ${(100 - (value / ceiling) * 100).toFixed(2)}`,
+  );
   return (
     <li>
-      <b>{title}</b> {latest === undefined ? 'measuring' : write(latest)}{' '}
+      <b>{title}</b> {isStale ? 'unknown now' : latest === undefined ? 'measuring' : write(latest)}{' '}
       {series.length > 1 ? (
         <small>
           at most {write(most)} in {duration(end - start)}
@@ -49,8 +54,7 @@ export function Plot({ title, series, write, top }: Props): JSX.Element {
         </div>
         <svg viewBox="0 0 100 100" preserveAspectRatio="none">
           <path d="M0 0H100M0 50H100M50 0V100M100 0V100" />
-          <polygon points={`${x(start)},100 ${points} 100,100`} />
-          <polyline points={points} />
+          <path class="curve" d={line.join('')} />
         </svg>
         <div class="times">
           {[1, 0.5, 0].map((part) => (

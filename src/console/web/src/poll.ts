@@ -1,15 +1,21 @@
 // Reading what has no watch.
 
 import { useEffect, useState } from 'preact/hooks';
-import { pause } from './api';
+import { pause, Refusal } from './api';
 
 export interface Polled<T> {
   value?: T;
   error?: unknown;
 }
 
-/** Calls `read` every `seconds` while the tab is visible. Another `key` starts again, and undefined reads nothing. */
-export function usePolled<T>(key: string | undefined, seconds: number, read: (signal: AbortSignal) => Promise<T>): Polled<T> {
+/** Calls `read` every `seconds` while the tab is visible. Another `key` starts again, and undefined reads nothing.
+ * Another `version` reads at once, and keeps the last result meanwhile. */
+export function usePolled<T>(
+  key: string | undefined,
+  seconds: number,
+  read: (signal: AbortSignal) => Promise<T>,
+  version?: unknown,
+): Polled<T> {
   const [state, setState] = useState<Polled<T> & { key?: string }>({});
   useEffect(() => {
     if (key === undefined) return undefined;
@@ -22,13 +28,14 @@ export function usePolled<T>(key: string | undefined, seconds: number, read: (si
           (error: unknown) => ({ error }),
         );
         if (!signal.aborted) setState({ key, ...result });
+        if (seconds === Infinity || ('error' in result && result.error instanceof Refusal && result.error.status === 403)) return;
         do await pause(seconds * 1000, signal);
         while (document.hidden && !signal.aborted);
       }
     };
     void run();
     return () => end.abort();
-  }, [key]);
+  }, [key, version]);
   return state.key === key ? state : {};
 }
 

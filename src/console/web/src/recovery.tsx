@@ -2,12 +2,15 @@
 
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import { get, mayChange, Refusal } from './api';
-import { ago, items, link, Table } from './facts';
+import { mayChange, Refusal } from './api';
+import { Confirm } from './confirm';
+import { ago, Facts, items, link, Table } from './facts';
 import type { Thing } from './feed';
-import { claimHistory, type JobItem, type JobResult, runJob, runOperation } from './jobs';
-import { Action, Dialog, Problem, Section, State, Unavailable } from './parts';
-import { inParallel, usePolled } from './poll';
+import type { ClaimCopy, Destination, JobItem, JobResult } from './jobs';
+import { backupSummary, readBackups, runJob, runOperation } from './jobs';
+import { askNodes } from './metrics';
+import { Action, Dialog, Opens, Problem, Section, State, Unavailable } from './parts';
+import { usePolled } from './poll';
 import { use } from './store';
 import { bytes } from './words';
 
@@ -38,12 +41,12 @@ function Outcome({ result, success }: { result: JobResult; success: string }): J
   const problems = shortcomings(result);
   return (
     <div role="status">
-      {problems.length ? null : <p class="fine">{success}</p>}
+      {problems.length ? null : <p class={result.notes?.length ? '' : 'fine'}>{success}</p>}
       {problems.map((text) => (
         <Problem key={text} error={text} />
       ))}
       {result.notes?.map((text) => (
-        <p key={text} class="why">
+        <p key={text} class="busy">
           {text}
         </p>
       ))}
@@ -51,51 +54,79 @@ function Outcome({ result, success }: { result: JobResult; success: string }): J
   );
 }
 
-export function BackUpNow({ done }: { done?: () => void }): JSX.Element | null {
-  const [activity, setActivity] = useState<string>();
-  const [result, setResult] = useState<JobResult>();
-  const run = async () => {
-    setResult(undefined);
-    setResult(await runJob('now', {}, setActivity).finally(() => setActivity(undefined)));
-    done?.();
-  };
-  if (!use(mayChange)) return null;
+function newestBackup({ destination, time, madeElsewhere, failing }: Destination): JSX.Element {
   return (
-    <div class="job">
-      <div class="actions">
-        <Action text="Back up now" run={run} />
-        {activity === undefined ? null : <span class="why">Saving {activity}</span>}
-      </div>
-      {result ? <Outcome result={result} success={`Backup ${result.number} is saved.`} /> : null}
+    <div key={destination} class={failing || !(time || madeElsewhere) ? 'bad' : ''}>
+      {madeElsewhere ? 'made by another server' : (ago(time) ?? 'none')} <small>in {destination}</small>
+      {failing ? '; it has a problem, see the findings' : ''}
     </div>
   );
 }
 
-interface ReturnProps {
-  title: string;
-  type: 'Restore' | 'Undelete';
-  request: object;
-  namespace: string;
-  suggestedName: string;
-  close: () => void;
+/** The server tells of a running backup, whoever has started it. */
+export function BackupState(): JSX.Element {
+  const [job, setJob] = useState<JobResult | 'started'>();
+  const { value, error } = usePolled('backups', 3, backupSummary, job);
+  const { items: places = [], running } = value ?? {};
+  const start = () => {
+    setJob('started');
+    runJob('now', {}).then(setJob, ({ message }: Error) => setJob({ error: message }));
+  };
+  const progress = running?.totalBytes ? `, ${bytes(running.doneBytes)} of ${bytes(running.totalBytes)}` : '';
+  const newest = places.length ? places.map(newestBackup) : <span class="busy">backups are off on this server</span>;
+  const allowed = use(mayChange) && places.length > 0;
+  return (
+    <div class="job">
+      <Facts facts={[['Last backup', value && newest]]} />
+      <Unavailable what="The last backup" error={error} />
+      {running || job === 'started' ? (
+        <p class="busy" role="status">
+          A backup is running: {running?.activity || 'it is starting'}
+          {progress}
+        </p>
+      ) : allowed ? (
+        <Opens text="Back up now">
+          <Confirm title="Back up now?" verb="Back up" done={start}>
+            <p>This saves the cluster and its data to each destination. Retention may then delete older backups.</p>
+          </Confirm>
+        </Opens>
+      ) : null}
+      {typeof job === 'object' ? <Outcome result={job} success={`Backup ${job.number} is saved.`} /> : null}
+      {typeof job === 'object' && job.number && shortcomings(job).length ? <p>Backup {job.number} has the rest.</p> : null}
+    </div>
+  );
 }
 
 /** The request never asks to replace data, so the server refuses a name that a claim has. */
-function ReturnDialog({ title, type, request, namespace, suggestedName, close }: ReturnProps): JSX.Element {
-  const [name, setName] = useState(suggestedName);
+function ReturnDialog({ title, request, as, flaw }: { title: string; request: object; as: string; flaw?: string }): JSX.Element {
+  const [name, setName] = useState(as);
   const [plan, setPlan] = useState<JobResult>();
   const [result, setResult] = useState<JobResult>();
-  const spec = { ...request, type, toClaim: name };
-  const dryRun = () => runJob('plan-operation', spec, () => undefined).then(setPlan);
+  const [progress, setProgress] = useState('');
+  const spec = { ...request, toClaim: name };
+  const dryRun = () => runJob('plan-operation', spec).then(setPlan);
+  const create = async () => setResult(await runOperation(spec, setProgress).finally(() => setProgress('')));
   const rename = (event: Event) => {
     setName((event.target as HTMLInputElement).value);
     setPlan(undefined);
   };
+  const action = plan?.items ? (
+    <Action text="Create the claim" tone="primary" run={create} />
+  ) : (
+    <Action text="Dry run" disabled={!name} run={dryRun} />
+  );
+  const opens = link('v1', 'PersistentVolumeClaim', name, plan?.items?.[0]?.namespace, `Open ${name}`);
   return (
-    <Dialog title={title} close={close}>
+    <Dialog title={title} actions={result ? opens : action}>
+      {flaw ? <Problem error={flaw} /> : null}
       <label class="tools">
         <span>Name of the new claim</span>
-        <input value={name} disabled={Boolean(result)} onInput={rename} />
+        <input
+          value={name}
+          disabled={Boolean(result || progress)}
+          onInput={rename}
+          onKeyDown={({ key }) => key === 'Enter' && dryRun().catch(({ message }: Error) => setPlan({ error: message }))}
+        />
       </label>
       {plan?.items?.map((item) => (
         <p key={subjectOf(item)}>
@@ -104,34 +135,17 @@ function ReturnDialog({ title, type, request, namespace, suggestedName, close }:
       ))}
       {plan && !result ? <Outcome result={plan} success="No existing claim changes." /> : null}
       {result ? <Outcome result={result} success="The data is back." /> : null}
-      <div class="actions">
-        {result ? link('v1', 'PersistentVolumeClaim', name, namespace, `Open ${name}`) : null}
-        {result || plan ? null : <Action text="Dry run" disabled={!name} run={dryRun} />}
-        {plan && !result ? <Action text="Create the claim" tone="primary" run={() => runOperation(spec).then(setResult)} /> : null}
-        <button type="button" onClick={close}>
-          Close
-        </button>
-      </div>
+      <p role="status">{progress}</p>
     </Dialog>
   );
 }
 
-function ReturnButton({ text, ...dialog }: Omit<ReturnProps, 'close'> & { text: string }): JSX.Element {
-  const [isOpen, setOpen] = useState(false);
-  return (
-    <>
-      <button type="button" onClick={() => setOpen(true)}>
-        {text}
-      </button>
-      {isOpen ? <ReturnDialog {...dialog} close={() => setOpen(false)} /> : null}
-    </>
-  );
-}
-
-/** `newest` is the time of the claim's last backup, so a new one reads the list again. */
-export function ClaimBackups({ namespace, claim, newest }: { namespace: string; claim: string; newest: string }): JSX.Element {
+/** `newest` changes with the claim's last backup, so a new one reads the list again. */
+export function ClaimBackups({ namespace, claim, newest }: { namespace: string; claim: string; newest?: string }): JSX.Element {
   const allowed = use(mayChange);
-  const { value, error } = usePolled(`${namespace}/${claim} ${newest}`, 3600, () => claimHistory(namespace, claim));
+  const read = () => readBackups<ClaimCopy>({ verb: 'history', namespace, claim });
+  const { value, error } = usePolled(`${namespace}/${claim}`, 300, read, newest);
+  const isNone = error instanceof Refusal && error.status === 404;
   const rows = [...(value ?? [])]
     .sort((one, other) => other.number - one.number)
     .map(({ number, time, bytes: size = 0, state, why }) => [
@@ -141,15 +155,14 @@ export function ClaimBackups({ namespace, claim, newest }: { namespace: string; 
       <State key="state" text={state} />,
       why,
       allowed && time ? (
-        <ReturnButton
-          key={number}
-          text="Restore"
-          title={`Restore backup ${number} beside ${claim}`}
-          type="Restore"
-          request={{ namespace, claim, number }}
-          namespace={namespace}
-          suggestedName={`${claim}-backup-${number}`}
-        />
+        <Opens key={number} text="Restore">
+          <ReturnDialog
+            title={`Restore backup ${number} of ${claim}`}
+            request={{ type: 'Restore', namespace, claim, number }}
+            as={`${claim}-backup-${number}`}
+            flaw={state === 'consistent' ? undefined : `This copy is ${state}: ${why}`}
+          />
+        </Opens>
       ) : undefined,
     ]);
   return (
@@ -160,38 +173,23 @@ export function ClaimBackups({ namespace, claim, newest }: { namespace: string; 
         </div>
       ) : null}
       {value || error ? null : <p class="none">Loading</p>}
-      <Unavailable what="The list of backups" error={error} />
+      {isNone ? <p class="busy">{error.message}</p> : <Unavailable what="The list of backups" error={error} />}
     </Section>
   );
 }
 
-interface Trash {
-  entries: Thing[];
-  silent: string[]; // nodes
-}
-
-async function readTrash(signal: AbortSignal): Promise<Trash> {
-  const out: Trash = { entries: [], silent: [] };
-  const nodes = items((await get<Thing>('/api/v1/nodes', undefined, signal)).items).map(({ metadata }) => metadata.name);
-  await inParallel(nodes, async (node) => {
-    try {
-      const limited = AbortSignal.any([signal, AbortSignal.timeout(10_000)]);
-      const list = await get<Thing>(`/api/v1/nodes/${node}/proxy/mk-trash`, undefined, limited);
-      out.entries.push(...items(list.items).map((entry) => ({ ...entry, node })));
-    } catch (error) {
-      if (error instanceof Refusal && error.status === 403) throw error;
-      out.silent.push(node);
-    }
+async function readTrash(signal: AbortSignal): Promise<{ entries: Thing[]; silent: string[] }> {
+  const entries: Thing[] = [];
+  const silent = await askNodes('all', 'mk-trash', signal, (list, node) => {
+    entries.push(...items(list.items).map((entry) => ({ ...entry, node })));
   });
-  out.entries.sort((one, other) => String(other.time).localeCompare(String(one.time)));
-  return out;
+  return { silent, entries: entries.sort((one, other) => String(other.time).localeCompare(String(one.time))) };
 }
 
 /** A node describes its entries itself, so the dry run shows what the server will do. */
 export function DeletedVolumes(): JSX.Element {
   const allowed = use(mayChange);
   const { value, error } = usePolled('trash', 20, readTrash);
-  const [chosen, setChosen] = useState<Thing>();
   const rows = (value?.entries ?? []).map((entry) => [
     entry.claim && `${entry.namespace}/${entry.claim}`,
     link('v1', 'Node', entry.node),
@@ -199,9 +197,13 @@ export function DeletedVolumes(): JSX.Element {
     ago(String(entry.time)),
     `${entry.reason}${entry.outdated ? ', outdated replica' : ''}`,
     allowed && entry.claim ? (
-      <button key={entry.id} type="button" onClick={() => setChosen(entry)}>
-        Undelete
-      </button>
+      <Opens key={entry.id} text="Undelete">
+        <ReturnDialog
+          title={`Undelete ${entry.namespace}/${entry.claim}`}
+          request={{ type: 'Undelete', trashEntry: entry.id }}
+          as={entry.claim}
+        />
+      </Opens>
     ) : undefined,
   ]);
   return (
@@ -212,16 +214,6 @@ export function DeletedVolumes(): JSX.Element {
         <section>
           <Table columns={['Claim', 'Node', 'Size', 'Since', 'Reason', 'Action']} rows={rows} />
         </section>
-      ) : null}
-      {chosen ? (
-        <ReturnDialog
-          title={`Undelete ${chosen.namespace}/${chosen.claim}`}
-          type="Undelete"
-          request={{ trashEntry: chosen.id }}
-          namespace={String(chosen.namespace)}
-          suggestedName={String(chosen.claim)}
-          close={() => setChosen(undefined)}
-        />
       ) : null}
     </>
   );

@@ -1,5 +1,6 @@
 // Where the user is: behind the # stands a page's name, or the API path of what is shown.
 
+import { token } from './api';
 import { findKind, splitApiVersion } from './discovery';
 import { Store } from './store';
 
@@ -43,7 +44,13 @@ export function pathOf({ group, version, resource, ns, name }: Partial<Place>): 
   return parts.map((part) => `/${encodeURIComponent(part)}`).join('');
 }
 
+/** The address that `mk console` prints has the key to it; nothing of it stays in the history. */
 function read(): Route {
+  const key = /^#key=(\w+)/.exec(location.hash)?.[1];
+  if (key) {
+    token.set(key);
+    history.replaceState(null, '', location.pathname);
+  }
   const [path = '', view = ''] = location.hash.slice(1).split('?');
   return { path: path || '/', view, place: placeOf(path) };
 }

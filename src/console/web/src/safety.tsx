@@ -1,59 +1,40 @@
 // What protects the data of the site, and what deleting a claim does to it.
 
 import type { JSX } from 'preact';
-import { useState } from 'preact/hooks';
 import { ago, Facts, joined, Table } from './facts';
 import { objects, type Thing, useObjects } from './feed';
-import { type Destination, destinations } from './jobs';
+import type { Report, Volume } from './findings';
 import { Section, Unavailable, usePaged } from './parts';
-import { usePolled } from './poll';
-import { BackUpNow } from './recovery';
-import { claimLink, hasTwoCurrentCopies, isMirrored, lastBackup } from './volumes';
+import { BackupState } from './recovery';
+import { claimLink } from './volumes';
 
-/** Why the newest backup lacks the volume; undefined if it has it. `places` is undefined if the user may not know. */
-function whyNotSaved(volume: Thing, places: Destination[] | undefined): string | undefined {
-  if (places?.length === 0) return 'backups are off';
-  const time = lastBackup(volume);
-  if (time && places?.every((each) => each.failing || !(each.time || each.madeElsewhere))) return 'the backups are missing or have a problem';
-  return volume.metadata.annotations?.['mk.io/not-saved'] ?? (time ? undefined : 'no backup has been made of it');
+const isWhole = ({ copies = [] }: Volume) => copies.filter(({ state }) => state === 'Current').length === 2;
+
+function protectionOf(volume: Volume): JSX.Element | string {
+  if (volume.lastBackup) return <>at best its backup from {ago(volume.lastBackup)}</>;
+  return isWhole(volume) ? 'a mirror, which also copies mistakes' : <span class="bad">nothing</span>;
 }
 
-function newestBackup({ destination, time, madeElsewhere, failing }: Destination): JSX.Element {
-  return (
-    <div key={destination} class={failing || !(time || madeElsewhere) ? 'bad' : ''}>
-      {madeElsewhere ? 'made by another server' : (ago(time) ?? 'none')} <small>in {destination}</small>
-      {failing ? '; it has a problem, see the findings' : ''}
-    </div>
-  );
-}
-
-export function DataSafety(): JSX.Element {
-  const [made, setMade] = useState(0);
-  const backups = usePolled(`backups ${made}`, 30, destinations);
-  const feed = useObjects('/api/v1/persistentvolumes');
-  const isOn = backups.value && backups.value.length > 0;
-  const bound = objects(feed).filter(({ status }) => status?.phase === 'Bound');
-  const saved = bound.filter((volume) => !whyNotSaved(volume, backups.value));
-  const oldest = saved.map(lastBackup).sort()[0];
-  const mirrors = bound.filter(isMirrored);
-  const whole = mirrors.filter(hasTwoCurrentCopies);
+export function DataSafety({ report: { volumes, unread } }: { report: Report }): JSX.Element {
+  const claimed = volumes.filter(({ claim, state }) => claim && state !== 'Released');
+  const saved = claimed.filter(({ backup }) => backup === 'Saved');
+  const oldest = saved.map(({ lastBackup }) => lastBackup).sort()[0];
+  const mirrors = claimed.filter(({ copies }) => copies);
+  const whole = mirrors.filter(isWhole);
   const [unsaved, more] = usePaged(
-    bound.filter((volume) => whyNotSaved(volume, backups.value)),
+    claimed.filter(({ backup }) => backup !== 'Saved'),
     5,
   );
-  const rows = unsaved.map((volume) => [
-    claimLink(volume),
-    whyNotSaved(volume, backups.value),
-    hasTwoCurrentCopies(volume) ? 'a mirror, which also copies mistakes' : <span class="bad">nothing</span>,
-  ]);
+  const rows = unsaved.map((volume) => [claimLink(volume), volume.notSavedReason ?? 'opted out', protectionOf(volume)]);
+  const isUnread = unread.includes('volumes');
   return (
     <Section title="Data">
+      <BackupState />
       <Facts
         facts={[
-          ['Last backup', isOn === false ? <span class="busy">backups are off</span> : backups.value?.map(newestBackup)],
           [
             'Claims with a backup',
-            feed?.loaded && joined([`${saved.length} of ${bound.length}`, oldest && <>the oldest from {ago(oldest)}</>]),
+            !isUnread && joined([`${saved.length} of ${claimed.length}`, oldest && <>the oldest from {ago(oldest)}</>]),
           ],
           [
             'Mirrors with two current replicas',
@@ -65,10 +46,9 @@ export function DataSafety(): JSX.Element {
           ],
         ]}
       />
-      {rows.length ? <Table columns={['Claim without a backup', 'Reason', 'Protected by']} rows={rows} /> : null}
+      {rows.length ? <Table columns={['Claim that is not saved', 'Reason', 'Protected by']} rows={rows} /> : null}
       {more}
-      <Unavailable what="The list of volumes" error={feed?.refusal} />
-      {isOn || made > 0 ? <BackUpNow done={() => setMade(made + 1)} /> : null}
+      <Unavailable what="The list of volumes" error={isUnread && 'you lack read permission'} />
     </Section>
   );
 }
@@ -78,7 +58,7 @@ export function deletionText(volume: Thing | undefined): string {
   const { annotations = {}, labels = {} } = volume.metadata;
   const retention = annotations['mk.io/trash-retention'];
   if (volume.spec.persistentVolumeReclaimPolicy === 'Retain') return 'The volume and its data stay, without a claim.';
-  if (!(labels['mk.io/local-path-node'] || isMirrored(volume)) || /^0+[smhd]?$/.test(retention ?? ''))
+  if (!(labels['mk.io/local-path-node'] || annotations['mk.io/mirror']) || /^0+[smhd]?$/.test(retention ?? ''))
     return 'Its data is deleted for good, and only a backup can bring it back.';
   const time = retention ?? 'as long as the setting volume-trash-retention of its node says (7 days by default)';
   return `Its data moves to the trash, and stays there for ${time}, unless the disk runs short of room.`;

@@ -1,9 +1,9 @@
 // The servers and their health, as `mk members` lists them.
 
 import type { JSX } from 'preact';
-import { useEffect, useState } from 'preact/hooks';
-import { get, pause } from './api';
+import { get } from './api';
 import { Section } from './parts';
+import { usePolled } from './poll';
 
 interface Server {
   id: string;
@@ -17,27 +17,6 @@ interface Server {
   otherFlags?: string[];
 }
 
-const PERIOD = 3000; // milliseconds; health is not an object, so it has no watch
-
-/** Empty while the list cannot be read, because old health would mislead. */
-function useServers(): Server[] {
-  const [servers, setServers] = useState<Server[]>([]);
-  useEffect(() => {
-    const end = new AbortController();
-    const { signal } = end;
-    const run = async () => {
-      while (!signal.aborted) {
-        const list = await get<{ items: Server[] }>('/mk/v1/servers', undefined, signal).catch(() => undefined);
-        if (!signal.aborted) setServers(list?.items ?? []);
-        await pause(list && list.items.length > 1 ? PERIOD : 20 * PERIOD, signal);
-      }
-    };
-    void run();
-    return () => end.abort();
-  }, []);
-  return servers;
-}
-
 function conditions(server: Server): string[] {
   return [
     ...(server.reachable ? (server.problems ?? []) : ['it is unreachable']),
@@ -48,7 +27,8 @@ function conditions(server: Server): string[] {
 
 /** A single server has no conditions, and is not shown. */
 export function Servers(): JSX.Element | null {
-  const servers = useServers();
+  const read = (signal: AbortSignal) => get<{ items: Server[] }>('/mk/v1/servers', undefined, signal);
+  const servers = usePolled('servers', 3, read).value?.items ?? [];
   if (servers.length < 2) return null;
   return (
     <Section title="Servers" count={servers.length}>

@@ -1,4 +1,4 @@
-import { useLayoutEffect, useReducer } from 'preact/hooks';
+import { useLayoutEffect, useMemo, useReducer } from 'preact/hooks';
 
 /** A value that parts of the page follow. */
 export class Store<T> {
@@ -34,4 +34,11 @@ export function kept(name: string, otherwise: string): Store<string> {
   const store = new Store(sessionStorage.getItem(name) ?? otherwise);
   store.listen(() => sessionStorage.setItem(name, store.value));
   return store;
+}
+
+/** What a user has typed. It outlives its page and a reload, until it is set to undefined. */
+export function useDraft<T>(name: string): [T | undefined, (draft?: T) => void] {
+  const store = useMemo(() => kept(`draft ${name}`, ''), [name]);
+  const text = use(store);
+  return [useMemo(() => (text ? JSON.parse(text) : undefined), [text]), (draft) => store.set(JSON.stringify(draft) ?? '')];
 }

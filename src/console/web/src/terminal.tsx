@@ -4,7 +4,8 @@ import { FitAddon } from '@xterm/addon-fit';
 import { ITheme, Terminal as Xterm } from '@xterm/xterm';
 import type { JSX } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { mayChange, socket } from './api';
+import { ask, mayChange, socket } from './api';
+import { items } from './facts';
 import { Thing } from './feed';
 import { Copied } from './parts';
 import { pathOf } from './route';
@@ -58,16 +59,20 @@ function open(frame: HTMLElement, path: string, ended: (why: string) => void): (
   terminal.onResize(sendSize);
 
   let result = '';
-  connection.onopen = sendSize;
+  connection.onopen = () => {
+    connection.onclose = () => ended(result || 'The shell has ended.');
+    sendSize();
+  };
   connection.onmessage = ({ data }: MessageEvent<ArrayBuffer>) => {
     const bytes = new Uint8Array(data);
     const content = bytes.subarray(1);
     if (bytes[0] === OUTPUT || bytes[0] === ERRORS) terminal.write(content);
     if (bytes[0] === RESULT) result = (JSON.parse(new TextDecoder().decode(content)) as { message?: string }).message ?? '';
   };
-  connection.onclose = () => ended(result || 'The shell has ended.');
+  // A browser hides why a WebSocket was refused. The same request without the upgrade tells, and starts nothing.
+  connection.onclose = () => ask(path, { method: 'POST' }).catch(({ message }) => ended(`No shell has started: ${message}`));
 
-  const resized = new ResizeObserver(() => fit.fit());
+  const resized = new ResizeObserver(() => frame.offsetParent && fit.fit());
   resized.observe(frame);
   const scheme = matchMedia('(prefers-color-scheme: dark)');
   scheme.onchange = () => (terminal.options.theme = themeOf(style));
@@ -87,6 +92,8 @@ export function Terminal({ pod }: { pod: Thing }): JSX.Element {
   const frame = useRef<HTMLDivElement>(null);
   const allowed = use(mayChange);
   const { namespace: ns, name, uid } = pod.metadata;
+  const state = items(pod.status?.containerStatuses).find((each) => each.name === container)?.state;
+  const idle = state?.running ? '' : ((state?.waiting ?? state?.terminated)?.reason ?? pod.status?.phase);
 
   useEffect(() => {
     if (!allowed) return undefined;
@@ -116,7 +123,8 @@ export function Terminal({ pod }: { pod: Thing }): JSX.Element {
           </span>
         ) : why ? (
           <span role="alert">
-            {why} <button onClick={() => setTurn(turn + 1)}>Start another</button>
+            {idle ? `The container does not run (${idle}).` : why}{' '}
+            <button onClick={() => setTurn(turn + 1)}>Start another</button>
           </span>
         ) : null}
       </div>

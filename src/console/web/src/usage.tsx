@@ -4,8 +4,10 @@
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { ask, get, pause, Refusal } from './api';
+import { Facts, Meter } from './facts';
 import { Thing } from './feed';
-import { Problem, Section } from './parts';
+import { Status, useLastReport } from './findings';
+import { Section, Unavailable } from './parts';
 import { Plot, Series } from './plot';
 import { bytes, percent, quantity } from './words';
 
@@ -24,7 +26,7 @@ interface Measure {
 const MEASURES: Measure[] = [
   { title: 'Processor', metric: 'container_cpu_usage_seconds_total', grows: true, limit: 'machine_cpu_cores', write: percent },
   { title: 'Memory', metric: 'container_memory_working_set_bytes', grows: false, limit: 'machine_memory_bytes', write: percent },
-  { title: 'Disk', metric: 'container_fs_usage_bytes', grows: false, limit: 'container_fs_limit_bytes', write: percent },
+  { title: 'Disk used', metric: 'container_fs_usage_bytes', grows: false, write: bytes },
   { title: 'Disk writes', metric: 'container_fs_writes_bytes_total', grows: true, write: (value) => `${bytes(value)}/s` },
 ];
 
@@ -142,6 +144,11 @@ async function recall(node: Thing, signal: AbortSignal): Promise<void> {
   if (kept.size) samples.set(name, kept);
 }
 
+export function diskOf(node: string, site: Status | undefined): JSX.Element | undefined {
+  const disk = site?.nodes.find(({ name }) => name === node)?.disk;
+  return disk && <Meter share={disk.percent / 100} text={`${disk.percent} % full, ${bytes(disk.availableBytes)} free`} />;
+}
+
 export function Usage({ node }: { node: Thing }): JSX.Element {
   const { name } = node.metadata;
   const [, setTurn] = useState(0);
@@ -156,7 +163,8 @@ export function Usage({ node }: { node: Thing }): JSX.Element {
       let source = askKubelet;
       while (!signal.aborted) {
         try {
-          record(name, await source(node, signal));
+          record(name, await source(node, AbortSignal.any([signal, AbortSignal.timeout(10_000)])));
+          setError(undefined);
         } catch (problem) {
           const status = problem instanceof Refusal ? problem.status : 503;
           if (status === 403 && source === askKubelet) {
@@ -166,6 +174,7 @@ export function Usage({ node }: { node: Thing }): JSX.Element {
           }
           // The metrics API answers 404 until it has measured the node.
           if (status < 500 && !(status === 404 && source === askMetricsApi)) throw problem;
+          if (status >= 500) setError(problem);
         }
         setTurn((turn) => turn + 1);
         await pause((samples.get(name)?.get(MEASURES[0]!.metric)?.length ?? 0) < 2 ? 2000 : EVERY * 1000, signal);
@@ -176,13 +185,15 @@ export function Usage({ node }: { node: Thing }): JSX.Element {
   }, [name]);
   return (
     <Section title="Usage">
-      {error ? <Problem error={error} /> : null}
-      <ul class="plots">
+      <Facts facts={[['Disk', diskOf(name, useLastReport()?.status)]]} />
+      <Unavailable what="The present usage" error={error} />
+      <ul class={error ? 'plots stale' : 'plots'}>
         {MEASURES.filter(({ metric }) => !limited || samples.get(name)?.has(metric)).map((measure) => (
           <Plot
             key={measure.title}
             title={measure.title}
             write={measure.write}
+            isStale={Boolean(error)}
             top={measure.limit ? 1 : undefined}
             series={curve(measure, samples.get(name))}
           />

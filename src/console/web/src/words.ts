@@ -19,9 +19,9 @@ export function age(since: string | undefined, until = Date.now()): string {
 
 type Mood = 'bad' | 'busy' | 'fine' | '';
 
-const BAD = /err|backoff|fail|notready|evicted|killed|invalid|lost|unknown|false|crash|unavailable|missing|differs/i;
+const BAD = /err|backoff|fail|notready|evicted|killed|invalid|lost|unknown|false|crash|unavailable|missing|differs|damaged/i;
 const BUSY =
-  /pending|creating|terminating|init:|initializ|disabled|waiting|progress|released|not ready|syncing|outdated|moving|restoring/i;
+  /pending|(cre|termin|upd)ating|init:|initializ|disabled|waiting|progress|released|not ready|syncing|outdated|moving|restoring/i;
 const FINE = /^(running|ready|bound|active|current|completed?|true)$/i;
 
 /** Whether a state is a good one: red is for what is wrong alone. */

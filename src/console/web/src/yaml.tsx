@@ -1,14 +1,17 @@
 // An object as YAML, and changes of it: what the server would make of them is shown before it is done.
 
 import type { JSX } from 'preact';
-import { useEffect, useRef, useState } from 'preact/hooks';
+import { useRef, useState } from 'preact/hooks';
 import { ask, mayChange } from './api';
 import { difference, shortened } from './diff';
+import { patchOf } from './edits';
 import { Thing } from './feed';
 import { Action, Problem } from './parts';
-import { use } from './store';
+import { usePolled } from './poll';
+import { use, useDraft } from './store';
 
 export const YAML = 'application/yaml';
+export const JSON_PATCH = 'application/json-patch+json';
 
 const FIRST = ['apiVersion', 'kind', 'metadata'];
 
@@ -24,7 +27,7 @@ export function readable(yaml: string): string {
 
 /** What every write changes is no news. */
 export function comparable(yaml: string): string {
-  return yaml.replace(/^  (resourceVersion|generation): .*\n/gm, '');
+  return yaml.replace(/^metadata:\n(?:(?: .*)?\n)*/m, (part) => part.replace(/^  (resourceVersion|generation): .*\n/gm, ''));
 }
 
 export function Changes({ before, after }: { before: string; after: string }): JSX.Element {
@@ -48,59 +51,60 @@ export function Changes({ before, after }: { before: string; after: string }): J
 
 export function Yaml({ path, object }: { path: string; object: Thing }): JSX.Element {
   const allowed = use(mayChange);
-  const [text, setText] = useState<string>();
-  const [plan, setPlan] = useState<{ before: string; after: string }>();
-  const [error, setError] = useState<unknown>();
+  const [draft, setDraft] = useDraft<{ base: string; text: string }>(path);
+  const [plan, setPlan] = useState<{ before: string; after: string; body: string; text: string }>();
+  const [isApplied, setApplied] = useState(false);
+  const [isShown, setShown] = useState(object.kind !== 'Secret');
   const editor = useRef<HTMLTextAreaElement>(null);
-  const shown = useRef('');
-  const { resourceVersion } = object.metadata;
-
   const read = async () => readable(await ask(path, { accept: YAML }));
-  useEffect(() => void read().then(setText, setError), [path, resourceVersion]);
-  // What is being written is left alone: the server tells of a conflict.
-  useEffect(() => {
-    if (!editor.current || text === undefined || editor.current.value !== shown.current) return;
-    editor.current.value = shown.current = text;
-  }, [text]);
+  const { value: stored = '', error } = usePolled(isShown ? path : undefined, 10, read, object.metadata.resourceVersion);
+  const { base, text } = draft ?? { base: stored, text: stored };
 
   // Strict: a field that is written wrongly is told of, and not left out.
-  const write = async (more: string) =>
-    readable(
-      await ask(`${path}?fieldValidation=Strict${more}`, {
-        method: 'PUT',
-        accept: YAML,
-        type: YAML,
-        body: editor.current!.value,
-      }),
-    );
-  const compare = async () => setPlan({ before: await read(), after: await write('&dryRun=All') });
-  const apply = async () => {
-    editor.current!.value = shown.current = await write('');
-    setPlan(undefined);
+  const write = (body: string, more = '') =>
+    ask(`${path}?fieldManager=mk-console&fieldValidation=Strict${more}`, {
+      method: 'PATCH',
+      accept: YAML,
+      type: JSON_PATCH,
+      body,
+    });
+  const compare = async () => {
+    editor.current?.focus();
+    const before = await read();
+    const body = patchOf(base, text, before);
+    setPlan({ before, body, text, after: readable(await write(body, '&dryRun=All')) });
   };
-  if (error) return <Problem error={error} />;
-  if (text === undefined)
+  const checked = draft && plan?.text === text ? plan : undefined;
+  const apply = async () => {
+    await write(checked!.body);
+    if (editor.current?.value === text) setDraft(undefined);
+    setPlan(undefined);
+    setApplied(true);
+  };
+  if (!isShown)
     return (
-      <p class="none" role="status">
-        Loading
+      <p>
+        <button onClick={() => setShown(true)}>Show the YAML with all values</button>
       </p>
     );
   return (
     <div class="yaml">
-      {allowed ? (
-        <div class="tools">
-          <Action text="Show what changes" shortcut="Ctrl-Enter" run={compare} />
-          {plan ? <Action text="Apply" tone="primary" run={apply} /> : null}
-        </div>
-      ) : null}
-      {plan ? <Changes {...plan} /> : null}
+      <div class="tools">
+        {allowed ? <Action text="Show what changes" shortcut="Ctrl-Enter" disabled={!draft} run={compare} /> : null}
+        {allowed && checked ? <Action text="Apply" tone="primary" run={apply} /> : null}
+        {draft ? <button onClick={() => confirm('Discard what you have typed?') && setDraft(undefined)}>Discard</button> : null}
+        <span role="status">{draft ? 'Your edit is not saved yet.' : isApplied && 'The change is saved.'}</span>
+      </div>
+      {error ? <Problem error={error} /> : null}
+      {checked ? <Changes {...checked} /> : null}
       <textarea
         ref={editor}
         aria-label="YAML"
-        readOnly={!allowed}
+        readOnly={!allowed || !base}
         spellcheck={false}
         wrap="off"
-        onInput={() => setPlan(undefined)}
+        value={text}
+        onInput={({ currentTarget: { value } }) => setDraft(value === base ? undefined : { base, text: value })}
       />
     </div>
   );

@@ -15,7 +15,7 @@ function loadBalancerAddresses(status?: Thing): string[] {
   return items(status?.loadBalancer?.ingress).map(({ ip, hostname }) => ip ?? hostname);
 }
 
-function ingressPaths({ spec }: Thing): { host?: string; path?: string; pathType?: string; backend?: Thing }[] {
+export function ingressPaths({ spec }: Thing): { host?: string; path?: string; pathType?: string; backend?: Thing }[] {
   const paths = items(spec.rules).flatMap(({ host, http }) => items(http?.paths).map((path) => ({ ...path, host })));
   return spec.defaultBackend ? [...paths, { pathType: 'default backend', backend: spec.defaultBackend }] : paths;
 }

@@ -4,6 +4,7 @@ import type { JSX } from 'preact';
 import { get } from '../api';
 import { ago, chips, Facts, joined, KindView, link, Meter, pairs } from '../facts';
 import { objects, Thing, useObjects } from '../feed';
+import { useReport } from '../findings';
 import { Related } from '../grid';
 import { keyOf, useVolumeUsage } from '../metrics';
 import { Operations } from '../operations';
@@ -12,28 +13,31 @@ import { usePolled } from '../poll';
 import { ClaimBackups } from '../recovery';
 import { pathOf } from '../route';
 import { deletionText, useVolumeOf } from '../safety';
-import { claimLink, copiesOf, dataNode, lastBackup, volumeState } from '../volumes';
+import { claimLink, copiesOf } from '../volumes';
 import { bytes } from '../words';
 import { uses } from './pod';
 
-/** `nodes` may have the claim mounted. The user may lack the right to read its volume. */
-function Data({ claim, volume, nodes }: { claim?: string; volume?: Thing; nodes: string[] | 'all' }): JSX.Element {
+/** Without `users`, the volume's own node is asked. The user may lack the right to read the volume. */
+function Data({ claim, volume, users, ns = '' }: { claim?: string; volume?: Thing; users?: string[]; ns?: string }): JSX.Element {
+  const { report } = useReport(volume?.metadata.resourceVersion, ns);
+  const known = report?.volumes.find((each) => each.volume === volume?.metadata.name);
+  const nodes = users ?? (known?.node ? [known.node] : known ? 'all' : []);
   const { value, error } = useVolumeUsage(claim ? nodes : []);
   const usage = value?.get(claim ?? '');
   // The node walks the volume's files for this.
   const path = claim && nodes !== 'all' && nodes[0] ? `/api/v1/nodes/${nodes[0]}/proxy/claimUsage/${claim}` : undefined;
   const own = usePolled(path, 120, (signal) => get<{ usedBytes: number }>(path!, undefined, signal)).value;
-  const [first, second] = volume ? copiesOf(volume) : [];
+  const [first, second] = known ? copiesOf(known) : [];
   return (
     <Section title="Data">
       <Facts
         facts={[
           ['Its files', own && bytes(own.usedBytes)],
           ['File system usage', usage ? <Meter {...usage} /> : value && 'measured only while a pod mounts it'],
-          ['State', volume && <State text={volumeState(volume)} />],
-          ['Node', volume && link('v1', 'Node', dataNode(volume))],
-          ['Last backup', volume && (ago(lastBackup(volume)) ?? 'none')],
-          ['Not in the last backup', volume?.metadata.annotations?.['mk.io/not-saved']],
+          ['State', known && <State text={known.state} />],
+          ['Node', link('v1', 'Node', known?.node)],
+          ['Last backup', known && (ago(known.lastBackup) ?? 'none of this volume')],
+          ['Not saved', known?.backup === 'OptedOut' ? 'opted out' : known?.notSavedReason],
           ['First replica', first],
           ['Second replica', second],
           ['If the claim is deleted', claim && deletionText(volume)],
@@ -57,19 +61,19 @@ export const claim: KindView = {
     const { volumeName } = object.spec;
     const pods = useObjects(pathOf({ resource: 'pods', ns }));
     const volume = useVolumeOf(object);
-    const newest = volume && lastBackup(volume);
+    const { 'mk.io/last-backup': newest, 'mk.io/not-saved': flaw } = volume?.metadata.annotations ?? {};
     const users = objects(pods).filter((pod) => uses(pod, object));
     const nodes = new Set<string>(users.filter(({ status }) => status?.phase === 'Running').map(({ spec }) => spec.nodeName));
     return (
       <>
-        {volumeName ? <Data claim={keyOf(object.metadata)} volume={volume} nodes={[...nodes]} /> : null}
+        {volumeName ? <Data claim={keyOf(object.metadata)} volume={volume} users={[...nodes]} ns={ns} /> : null}
         <Section title="Used by" count={pods?.loaded ? users.length : undefined}>
           <Missing feed={pods} />
           {users.map(({ metadata, spec }) => (
             <p>{joined([link('v1', 'Pod', metadata.name, ns), link('v1', 'Node', spec.nodeName)], ' on ')}</p>
           ))}
         </Section>
-        {newest ? <ClaimBackups namespace={ns ?? ''} claim={object.metadata.name} newest={newest} /> : null}
+        <ClaimBackups namespace={ns ?? ''} claim={object.metadata.name} newest={`${newest} ${flaw}`} />
         <Operations claim={object} />
       </>
     );
@@ -80,7 +84,7 @@ export const volume: KindView = {
   facts(object) {
     const { spec, status } = object;
     return [
-      ['Claim', claimLink(object)],
+      ['Claim', spec.claimRef && claimLink({ claim: keyOf(spec.claimRef) })],
       ['Size', spec.capacity?.storage],
       ['Access modes', spec.accessModes?.join(', ')],
       ['Class', link('storage.k8s.io/v1', 'StorageClass', spec.storageClassName)],
@@ -92,9 +96,8 @@ export const volume: KindView = {
     ];
   },
   Sections({ object }) {
-    const node = dataNode(object);
     const bound = object.status?.phase === 'Bound' ? object.spec.claimRef : undefined;
-    return <Data claim={bound && keyOf(bound)} volume={object} nodes={node ? [node] : 'all'} />;
+    return <Data claim={bound && keyOf(bound)} volume={object} />;
   },
 };
 

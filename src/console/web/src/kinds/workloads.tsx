@@ -1,11 +1,12 @@
 // Workloads, and the objects that scale and protect them.
 
 import type { ComponentChildren, JSX } from 'preact';
-import { ask, mayChange } from '../api';
+import { mayChange } from '../api';
+import { Confirm } from '../confirm';
 import { ago, chips, Fact, items, kindLink, KindView, Table } from '../facts';
 import { objects, Thing, useObjects } from '../feed';
 import { Related } from '../grid';
-import { Action, Age, Missing, Section } from '../parts';
+import { Age, Missing, Opens, Section } from '../parts';
 import { linkTo, pathOf } from '../route';
 import { labelQuery, Selector, termsOf } from '../selectors';
 import { use } from '../store';
@@ -20,21 +21,42 @@ export function SelectedPods({ of, selector }: { of: Thing; selector?: Selector 
   return selector ? <Related title="Pods" resource="pods" ns={of.metadata.namespace} query={labelQuery(selector)} /> : null;
 }
 
+const revision = (set: Thing) => Number(set.metadata.annotations?.['deployment.kubernetes.io/revision'] ?? 0);
+
+/** `kubectl rollout undo` keeps these annotations of the Deployment, and takes all others from the ReplicaSet. */
+const OWN_ANNOTATIONS = [
+  ...['revision', 'revision-history', 'desired-replicas', 'max-replicas'].map((each) => `deployment.kubernetes.io/${each}`),
+  'kubectl.kubernetes.io/last-applied-configuration',
+  'deprecated.deployment.rollback.to',
+];
+
+function RollBack({ of, to }: { of: Thing; to: Thing }): JSX.Element {
+  const template = structuredClone(to.spec.template);
+  delete template.metadata.labels['pod-template-hash'];
+  const part = ({ metadata }: Thing, isOwn: boolean) =>
+    Object.entries(metadata.annotations ?? {}).filter(([key]) => OWN_ANNOTATIONS.includes(key) === isOwn);
+  const body = JSON.stringify([
+    { op: 'test', path: '/spec/template', value: of.spec.template },
+    { op: 'replace', path: '/spec/template', value: template },
+    { op: 'add', path: '/metadata/annotations', value: Object.fromEntries([...part(of, true), ...part(to, false)]) },
+  ]);
+  const path = pathOf({ group: 'apps', resource: 'deployments', ns: of.metadata.namespace, name: of.metadata.name });
+  const refusal = of.spec.paused && 'The Deployment is paused. Resume it first.';
+  return (
+    <Confirm
+      title={`Roll back to revision ${revision(to)}?`}
+      verb="Roll back"
+      requests={[{ method: 'PATCH', path, body }]}
+      refusal={refusal}
+    />
+  );
+}
+
 /** What a Deployment has rolled out, and the way back. */
 function Rollouts({ of }: { of: Thing }): JSX.Element {
   const allowed = use(mayChange);
-  const { namespace: ns, name } = of.metadata;
+  const ns = of.metadata.namespace;
   const feed = useObjects(`${pathOf({ group: 'apps', resource: 'replicasets', ns })}?${labelQuery(of.spec.selector)}`);
-  const revision = (set: Thing) => Number(set.metadata.annotations?.['deployment.kubernetes.io/revision'] ?? 0);
-  const goBack = (set: Thing) => {
-    const template = structuredClone(set.spec.template);
-    delete template.metadata.labels['pod-template-hash'];
-    return ask(pathOf({ group: 'apps', resource: 'deployments', ns, name }), {
-      method: 'PATCH',
-      type: 'application/json-patch+json',
-      body: JSON.stringify([{ op: 'replace', path: '/spec/template', value: template }]),
-    });
-  };
   const rows = objects(feed)
     .filter(ownedBy(of))
     .sort((one, other) => revision(other) - revision(one))
@@ -45,13 +67,18 @@ function Rollouts({ of }: { of: Thing }): JSX.Element {
       items(set.spec.template.spec.containers)
         .map(({ image }) => image)
         .join(', '),
+      set.metadata.annotations?.['kubernetes.io/change-cause'],
       <Age since={set.metadata.creationTimestamp} />,
-      allowed && index > 0 ? <Action text={`Roll back to ${revision(set)}`} run={() => goBack(set)} /> : null,
+      allowed && index > 0 ? (
+        <Opens text={`Roll back to ${revision(set)}`}>
+          <RollBack of={of} to={set} />
+        </Opens>
+      ) : null,
     ]);
   return (
     <Section title="Rollouts">
       {feed?.loaded ? (
-        <Table columns={['Revision', 'ReplicaSet', 'Ready', 'Images', 'Age', 'Action']} rows={rows} />
+        <Table columns={['Revision', 'ReplicaSet', 'Ready', 'Images', 'Cause', 'Age', 'Action']} rows={rows} />
       ) : (
         <Missing feed={feed} />
       )}
