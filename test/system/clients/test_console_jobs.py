@@ -166,6 +166,24 @@ class Jobs(unittest.TestCase):
         page.click("Apply")
         eventually(lambda: self.api.get(path)["data"] == {"generation": "4"}, 20, "the change")
 
+        path = self.apps + "/deployments/flags"
+        flags = [{"name": name, "value": "off"} for name in ("DEBUG", "WIPE")]
+        self.api.create(self.apps + "/deployments", deployment("flags", 0, ["ls", ".", "e5", "word"], env=flags))
+        page.run(f"location.hash = '{path}?yaml'")
+        self.edit(page, "word", "other")
+        page.click("Show what changes")
+        page.click("Apply")
+        page.sees("The change is saved")
+        self.assertEqual(self.kubectl("get", "deployment", "flags", "-o=jsonpath={..command[*]}"), "ls . e5 other")
+        eventually(lambda: "other" in page.run(EDITOR + ".value"))
+        self.edit(page, '"off"', "verbose")
+        page.click("Show what changes")
+        page.sees("value: verbose")
+        self.kubectl("set", "env", "deployment/flags", "DEBUG-")
+        page.click("Apply")
+        page.sees("Somebody else has changed the list")
+        self.assertEqual(self.kubectl("get", "deployment", "flags", "-o=jsonpath={..env[*].value}"), "off")
+
         secret = "{apiVersion: v1, kind: Secret, metadata: {name: key}, stringData: {word: sesame}}"
         self.cluster.kubectl("-n", self.space, "apply", "-f", "-", stdin="---\n" + secret)
         page.run(f"location.hash = '{self.core}/secrets/key?yaml'")
@@ -228,8 +246,15 @@ class Jobs(unittest.TestCase):
         page.sees("The container does not run (Completed)")
         page.click("Sign out")
         sign_in(token, "Allow changes first")
+        page.run("location.hash = '/create'")
+        page.click("Allow changes")
+        eventually(lambda: page.run(f"{EDITOR}.focus(); true"))
+        page.type("password: sesame")
+        eventually(lambda: "sesame" in page.run("JSON.stringify(sessionStorage)"))
         self.kubectl("delete", "serviceaccount", "viewer")
         eventually(lambda: page.reload() or page.sees("The token has expired or was revoked", seconds=1) is None)
+        sign_in(self.kubectl("create", "token", "default").strip(), "Sign out")
+        self.assertNotIn("sesame", eventually(lambda: page.run("JSON.stringify(sessionStorage)")))
 
     def test_a_new_key_works_in_the_open_tab(self) -> None:
         page = self.open(self.address.partition("#")[0] + "#key=earlier")

@@ -67,13 +67,13 @@ class Operations(unittest.TestCase):
 
     def test_the_claim_of_a_cancelled_restore_is_deleted_on_request(self):
         claims = "/api/v1/namespaces/default/persistentvolumeclaims"
-        claim = self.api.create(claims, {"metadata": {"name": "copy"}, "spec": {
+        self.api.create(claims, {"metadata": {"name": "copy"}, "spec": {
             "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}})
         made = self.api.create(OPERATIONS, {
             "apiVersion": "storage.mk.io/v1", "kind": "VolumeOperation", "metadata": {"name": "restore"},
             "spec": {"type": "Restore", "namespace": "default", "claim": "orders", "toClaim": "copy"}})
         self.api.replace(OPERATIONS + "/restore/status", made | {"status": {
-            "phase": "Copying", "volumes": [{"namespace": "default", "claim": "copy", "claimObject": claim}]}})
+            "phase": "Copying", "volumes": [{"namespace": "default", "claim": "copy"}]}})
         page = self.open_volumes("restorer", self.cluster.kubeconfig)
         page.click("Allow changes")
         page.click("Cancel")

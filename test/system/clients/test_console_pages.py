@@ -396,6 +396,8 @@ class Pages(unittest.TestCase):
         self.page.click("Drain", "dialog button")
         self.page.sees("default/alone Evicted", "default/cache-0 Waiting", "budget keep needs 1 healthy pods")
         self.page.reload()
+        self.page.sees("The drain was interrupted", "default/cache-0")
+        self.page.click("Drain", "dialog button")
         self.page.sees("default/cache-0 Waiting", "budget keep needs 1 healthy pods")
         must_be_ready(self.cluster.pod("default", "cache-0"))
         self.api.patch("merge", POLICY + "/poddisruptionbudgets/keep", {"spec": {"minAvailable": 0}})

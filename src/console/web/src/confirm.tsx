@@ -45,14 +45,16 @@ interface Props {
   verb: string;
   requests?: Change[];
   refusal?: string;
+  check?: () => Promise<void>; // It throws if the requests have become wrong.
   done?: () => void;
   children?: ComponentChildren;
 }
 
-export function Confirm({ title, verb, requests = [], refusal, done, children }: Props): JSX.Element {
+export function Confirm({ title, verb, requests = [], refusal, check, done, children }: Props): JSX.Element {
   const shown = usePolled(refusal ? undefined : title, Infinity, () => Promise.all(requests.map(preview)));
   const error = refusal || shown.error;
   const run = async () => {
+    await check?.();
     for (const each of requests) await send(each);
     closeDialog();
     done?.();

@@ -21,7 +21,7 @@ const QUESTIONS: [Consent, string][] = [
 
 const MOODS = { Waiting: 'busy', Terminating: 'busy', Evicted: 'fine', Failed: 'bad' };
 
-/** The node's uid and the consents of the drain that runs in this tab, which continues after a reload. */
+/** The node's uid and the consents of the drain that runs in this tab, whose dialog returns after a reload. */
 const running = kept('drain', '');
 
 export function draining({ metadata }: Thing): Consent[] | undefined {
@@ -84,12 +84,13 @@ export function Drain({ node: object }: { node: Thing }): JSX.Element {
   const [plan, setPlan] = useState<Verdict[]>();
   const [error, setError] = useState<unknown>();
   const [given, setGiven] = useState(draining(object) ?? []);
+  const [wasInterrupted] = useState(Boolean(draining(object)));
   const [isRunning, setRunning] = useState(false);
   const [evictions, setEvictions] = useState<Eviction[]>();
   const [isDrained, setDrained] = useState(false);
   const [end] = useState(() => new AbortController());
   useEffect(() => {
-    (draining(object) ? start() : planDrain(node).then(setPlan)).catch(setError);
+    planDrain(node).then(setPlan).catch(setError);
     return () => {
       end.abort();
       running.set('');
@@ -116,6 +117,7 @@ export function Drain({ node: object }: { node: Thing }): JSX.Element {
   return (
     <Dialog title={`Drain ${node}`} actions={!isDrained && button}>
       {isReady(object) ? null : <p class="busy">The node is NotReady, so its pods stay Terminating until it returns.</p>}
+      {wasInterrupted && !evictions ? <p class="busy">The drain was interrupted, and these pods are left.</p> : null}
       {error ? <Problem error={error} /> : null}
       {evictions ? <Progress evictions={evictions} /> : plan && <Plan plan={plan} given={given} give={setGiven} />}
       <p role="status" class={isDrained ? 'fine' : 'none'}>

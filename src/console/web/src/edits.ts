@@ -1,6 +1,6 @@
 // What a user has changed in an object, as a JSON patch (RFC 6902) for the object's present state.
 
-import { parse, type Tags } from 'yaml';
+import { parseDocument, type Tags, visit } from 'yaml';
 
 type Fields = Record<string, unknown>;
 
@@ -8,9 +8,16 @@ type Fields = Record<string, unknown>;
 function fieldsOf(text: string): Fields {
   const customTags = (tags: Tags) =>
     tags.filter((each) => typeof each === 'string' || !(each.tag.endsWith(':timestamp') || each.format === 'TIME'));
-  const fields: unknown = parse(text, { version: '1.1', customTags });
+  const document = parseDocument(text, { version: '1.1', customTags });
+  if (document.errors[0]) throw document.errors[0];
+  // The library takes a word such as "." for a number.
+  visit(document, {
+    Scalar(_, node) {
+      if (Number.isNaN(node.value)) node.value = node.source;
+    },
+  });
+  const fields: unknown = document.toJS();
   if (!isMap(fields) || !isMap(fields.metadata)) throw new Error('The text is not an object with metadata.');
-  delete fields.metadata.resourceVersion;
   return fields;
 }
 
@@ -20,7 +27,6 @@ function isMap(value: unknown): value is Fields {
 
 const same = (one: unknown, other: unknown) => JSON.stringify(one) === JSON.stringify(other);
 
-/** Each operation tests the value that it replaces, so the server refuses it if that value changes after the preview. */
 function operations(path: string, base: unknown, mine: unknown, present: unknown): object[] {
   if (same(base, mine) || same(mine, present)) return [];
   if (isMap(mine) && isMap(present)) {
@@ -37,6 +43,8 @@ function operations(path: string, base: unknown, mine: unknown, present: unknown
     same(names(base), names(present))
   )
     return mine.flatMap((each, index) => operations(`${path}/${index}`, base[index], each, present[index]));
+  if (Array.isArray(present) && !same(base, present))
+    throw new Error(`Somebody else has changed the list ${path} meanwhile. Copy your change, discard, and edit again.`);
   if (present === undefined) return [{ op: 'add', path, value: mine }];
   return [
     { op: 'test', path, value: present },
@@ -44,9 +52,12 @@ function operations(path: string, base: unknown, mine: unknown, present: unknown
   ];
 }
 
-/** The user has turned `base` into `edited`, and the server has `present`. */
-export function patchOf(base: string, edited: string, present: string): string {
-  const [old, now] = [fieldsOf(base), fieldsOf(present)];
-  const identity = { op: 'test', path: '/metadata/uid', value: (now.metadata as Fields).uid };
-  return JSON.stringify([identity, ...operations('', old, { status: old.status, ...fieldsOf(edited) }, now)]);
+/** The user has turned `base` into `edited`. The changes hold only for `present`, so `guard` must precede them. */
+export function patchOf(base: string, edited: string, present: string): { guard: object; changes: object[] } {
+  const [old, mine, now] = [fieldsOf(base), fieldsOf(edited), fieldsOf(present)];
+  const { uid, resourceVersion } = now.metadata as Fields;
+  if (uid !== (old.metadata as Fields).uid) throw new Error('The object was deleted and created again since your edit began.');
+  (mine.metadata as Fields).resourceVersion = resourceVersion;
+  const guard = { op: 'test', path: '/metadata/resourceVersion', value: resourceVersion };
+  return { guard, changes: operations('', old, { status: old.status, ...mine }, now) };
 }

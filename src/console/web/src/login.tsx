@@ -70,9 +70,19 @@ async function comeBack(signIn: SignIn, answer: URLSearchParams): Promise<void> 
 
 async function signInWith(given: string): Promise<void> {
   if (/[^!-~]/.test(given)) throw new Error('The token has a space or a character that no token has. Copy all of it again.');
-  const answer = await fetch('/api', { headers: { Authorization: `Bearer ${given}` } });
+  const answer = await fetch('/apis/authentication.k8s.io/v1/selfsubjectreviews', {
+    method: 'POST',
+    headers: { Authorization: `Bearer ${given}`, 'Content-Type': 'application/json' },
+    body: JSON.stringify({ apiVersion: 'authentication.k8s.io/v1', kind: 'SelfSubjectReview' }),
+  });
   if (answer.status === 401) throw new Error('The server refuses the token: it is incomplete, has expired or was revoked.');
+  // What the last user has typed is kept only for that user.
+  const user = answer.ok ? (await answer.json()).status.userInfo.username : random();
+  const isOther = (sessionStorage.getItem('user') ?? user) !== user;
+  if (isOther) sessionStorage.clear();
+  sessionStorage.setItem('user', user);
   token.set(given);
+  if (isOther) location.reload();
 }
 
 /** Nothing of this user stays in the tab. */

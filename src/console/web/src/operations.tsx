@@ -2,7 +2,7 @@
 
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import { mayChange } from './api';
+import { get, mayChange } from './api';
 import { type Change, Confirm } from './confirm';
 import { ago, items, Table } from './facts';
 import { objects, type Thing, useObjects } from './feed';
@@ -16,14 +16,18 @@ const CANCELLABLE = ['Pending', 'Copying', 'Stopping', 'Verifying'];
 /** A claim that a cancelled restore has created would stay without data. */
 function Cancel({ name, uid, volumes }: { name: string; uid: string; volumes: Thing[] }): JSX.Element {
   const [deletes, setDeletes] = useState(false);
-  const created = volumes.filter(({ claimObject }) => claimObject);
+  const created = volumes.filter((each) => !each.uid); // No volume existed when the restore was planned.
   const requests: Change[] = [
     { method: 'DELETE', path: `${OPERATIONS}/${name}`, body: JSON.stringify({ preconditions: { uid } }) },
   ];
   for (const { namespace: ns, claim } of deletes ? created : [])
     requests.push({ method: 'DELETE', path: pathOf({ resource: 'persistentvolumeclaims', ns, name: claim }), body: '{}' });
+  const check = async () => {
+    const { phase = 'Pending' } = (await get<Thing>(`${OPERATIONS}/${name}`)).status ?? {};
+    if (!CANCELLABLE.includes(phase)) throw new Error(`The operation is ${phase} now, so it cannot be cancelled.`);
+  };
   return (
-    <Confirm title={`Cancel the operation ${name}?`} verb="Cancel the operation" requests={requests}>
+    <Confirm title={`Cancel the operation ${name}?`} verb="Cancel the operation" requests={requests} check={check}>
       {created.length ? (
         <label>
           <input type="checkbox" checked={deletes} onChange={() => setDeletes(!deletes)} /> Delete the new claim{' '}

@@ -71,12 +71,14 @@ export function Yaml({ path, object }: { path: string; object: Thing }): JSX.Ele
   const compare = async () => {
     editor.current?.focus();
     const before = await read();
-    const body = patchOf(base, text, before);
+    const body = JSON.stringify(patchOf(base, text, before).changes);
     setPlan({ before, body, text, after: readable(await write(body, '&dryRun=All')) });
   };
   const checked = draft && plan?.text === text ? plan : undefined;
   const apply = async () => {
-    await write(checked!.body);
+    const { guard, changes } = patchOf(base, text, await read());
+    if (JSON.stringify(changes) !== checked!.body) throw new Error('The object has changed meanwhile. Show what changes again.');
+    await write(JSON.stringify([guard, ...changes]));
     if (editor.current?.value === text) setDraft(undefined);
     setPlan(undefined);
     setApplied(true);
