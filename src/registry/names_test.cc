@@ -42,6 +42,7 @@ TEST_CASE("a name keeps the versions that are in use and the newest others, each
     if (random() % 4 == 0) used.insert(newest_first.front());
     if (random() % 6 == 0 && !used.empty()) used.erase(used.begin());
     std::vector<runtime::Reference> in_use;
+    in_use.reserve(used.size());
     for (const unsigned each : used) in_use.push_back(reference(each));
     const auto next = static_cast<unsigned>(random() % 30);
     image = {{{digest(next)}}, image.image, registry::versions_to_keep(image, {{digest(next)}}, in_use)};
