@@ -166,22 +166,30 @@ class Jobs(unittest.TestCase):
         page.click("Apply")
         eventually(lambda: self.api.get(path)["data"] == {"generation": "4"}, 20, "the change")
 
+        path = self.core + "/configmaps/file"
+        self.api.create(self.core + "/configmaps", {"metadata": {"name": "file"}, "data": {"text": "first\nlast\n"}})
+        page.run(f"location.hash = '{path}?yaml'")
+        self.edit(page, "first", "mine")
+        self.api.patch("merge", path, {"data": {"text": "first\ntheirs\n"}})
+        page.click("Show what changes")
+        page.sees("Somebody else has changed /data/text")
+
         path = self.apps + "/deployments/flags"
         flags = [{"name": name, "value": "off"} for name in ("DEBUG", "WIPE")]
-        self.api.create(self.apps + "/deployments", deployment("flags", 0, ["ls", ".", "e5", "word"], env=flags))
+        self.api.create(self.apps + "/deployments", deployment("flags", 0, ["ls", ".", "e5", "<<", "word"], env=flags))
         page.run(f"location.hash = '{path}?yaml'")
         self.edit(page, "word", "other")
         page.click("Show what changes")
         page.click("Apply")
         page.sees("The change is saved")
-        self.assertEqual(self.kubectl("get", "deployment", "flags", "-o=jsonpath={..command[*]}"), "ls . e5 other")
+        self.assertEqual(self.kubectl("get", "deployment", "flags", "-o=jsonpath={..command[*]}"), "ls . e5 << other")
         eventually(lambda: "other" in page.run(EDITOR + ".value"))
         self.edit(page, '"off"', "verbose")
         page.click("Show what changes")
         page.sees("value: verbose")
         self.kubectl("set", "env", "deployment/flags", "DEBUG-")
         page.click("Apply")
-        page.sees("Somebody else has changed the list")
+        page.sees("Somebody else has changed /spec")
         self.assertEqual(self.kubectl("get", "deployment", "flags", "-o=jsonpath={..env[*].value}"), "off")
 
         secret = "{apiVersion: v1, kind: Secret, metadata: {name: key}, stringData: {word: sesame}}"
@@ -253,7 +261,13 @@ class Jobs(unittest.TestCase):
         eventually(lambda: "sesame" in page.run("JSON.stringify(sessionStorage)"))
         self.kubectl("delete", "serviceaccount", "viewer")
         eventually(lambda: page.reload() or page.sees("The token has expired or was revoked", seconds=1) is None)
-        sign_in(self.kubectl("create", "token", "default").strip(), "Sign out")
+        other = self.kubectl("create", "token", "default").strip()
+        page.run("window.confirm = (question) => { window.asked = question; return false; }; true")
+        sign_in(other)
+        self.assertIn("another user", eventually(lambda: page.run("window.asked")))
+        self.assertIn("sesame", page.run("JSON.stringify(sessionStorage)"))
+        page.run("window.confirm = () => true; true")
+        sign_in(other, "Sign out")
         self.assertNotIn("sesame", eventually(lambda: page.run("JSON.stringify(sessionStorage)")))
 
     def test_a_new_key_works_in_the_open_tab(self) -> None:

@@ -77,7 +77,7 @@ class Operations(unittest.TestCase):
         page = self.open_volumes("restorer", self.cluster.kubeconfig)
         page.click("Allow changes")
         page.click("Cancel")
-        page.click("Delete the new claim copy, which would stay without data")
+        page.click("Delete the claim copy, which would stay without data")
         page.click("Cancel the operation")
         eventually(lambda: not self.api.get(claims)["items"])
         self.assertEqual(self.api.request("GET", OPERATIONS + "/restore").status, 404)

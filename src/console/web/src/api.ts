@@ -54,7 +54,7 @@ async function refusal(answer: Response): Promise<Refusal> {
   }
   const message = status?.message ?? (text.trim() || `the server answered with ${answer.status}`);
   if (answer.status === 401 && !isLocal) {
-    sessionEnd.set('The token has expired or was revoked. Sign in again; what you have typed is kept.');
+    sessionEnd.set('The token has expired or was revoked. Sign in again; what you have typed is kept for the same user.');
     token.set('');
   }
   return new Refusal(answer.status, message, status?.details?.causes);

@@ -6,7 +6,7 @@ import { items } from './facts';
 import type { Thing } from './feed';
 import { Action, closeDialog, Dialog, Problem } from './parts';
 import { usePolled } from './poll';
-import { Changes, JSON_PATCH, readable, YAML } from './yaml';
+import { Changes, JSON_PATCH, readable, withoutStatus, YAML } from './yaml';
 
 export interface Change {
   method: 'PATCH' | 'POST' | 'DELETE';
@@ -34,8 +34,7 @@ async function preview(change: Change): Promise<JSX.Element | null> {
     const names = items((await get<Thing>(change.path)).items).map(({ metadata }) => metadata.name);
     return <p>{names.length ? `This deletes the pod ${names.join(', ')}.` : 'The pod has already been replaced.'}</p>;
   }
-  // No action writes a status, and a controller may do so between the two answers.
-  const shown = (yaml: string) => readable(yaml).replace(/^status:.*/ms, '');
+  const shown = (yaml: string) => withoutStatus(readable(yaml));
   const before = change.method === 'POST' ? '' : shown(await ask(change.path, { accept: YAML }));
   return <Changes before={before} after={shown(await send(change, '&dryRun=All'))} />;
 }

@@ -10,10 +10,10 @@ function fieldsOf(text: string): Fields {
     tags.filter((each) => typeof each === 'string' || !(each.tag.endsWith(':timestamp') || each.format === 'TIME'));
   const document = parseDocument(text, { version: '1.1', customTags });
   if (document.errors[0]) throw document.errors[0];
-  // The library takes a word such as "." for a number.
+  // The library takes "." for a number, and "<<" for a merge.
   visit(document, {
-    Scalar(_, node) {
-      if (Number.isNaN(node.value)) node.value = node.source;
+    Scalar(key, node) {
+      if (Number.isNaN(node.value) || (typeof node.value === 'symbol' && key !== 'key')) node.value = node.source;
     },
   });
   const fields: unknown = document.toJS();
@@ -40,11 +40,14 @@ function operations(path: string, base: unknown, mine: unknown, present: unknown
     Array.isArray(mine) &&
     Array.isArray(present) &&
     same(names(base), names(mine)) &&
-    same(names(base), names(present))
+    same(names(base), names(present)) &&
+    (same(base, present) || new Set(base.map((each) => each?.name)).size === base.length)
   )
     return mine.flatMap((each, index) => operations(`${path}/${index}`, base[index], each, present[index]));
-  if (Array.isArray(present) && !same(base, present))
-    throw new Error(`Somebody else has changed the list ${path} meanwhile. Copy your change, discard, and edit again.`);
+  // Such a value is written whole, which would undo the other change.
+  const hasParts = (value: unknown) => typeof value === 'object' || String(value).includes('\n');
+  if ([base, present].some(hasParts) && !same(base, present))
+    throw new Error(`Somebody else has changed ${path} meanwhile. Copy your change, discard, and edit again.`);
   if (present === undefined) return [{ op: 'add', path, value: mine }];
   return [
     { op: 'test', path, value: present },

@@ -76,9 +76,13 @@ async function signInWith(given: string): Promise<void> {
     body: JSON.stringify({ apiVersion: 'authentication.k8s.io/v1', kind: 'SelfSubjectReview' }),
   });
   if (answer.status === 401) throw new Error('The server refuses the token: it is incomplete, has expired or was revoked.');
+  if (!answer.ok && answer.status !== 403) throw new Error(`The server answered with ${answer.status}. Try again.`);
   // What the last user has typed is kept only for that user.
-  const user = answer.ok ? (await answer.json()).status.userInfo.username : random();
+  const { username = random(), uid = '' } = answer.ok ? (await answer.json()).status.userInfo : {};
+  const user = `${username} ${uid}`;
   const isOther = (sessionStorage.getItem('user') ?? user) !== user;
+  const hasDrafts = Object.entries(sessionStorage).some(([key, text]) => key.startsWith('draft ') && text);
+  if (isOther && hasDrafts && !confirm('This token is of another user. Discard what was typed in this tab?')) return;
   if (isOther) sessionStorage.clear();
   sessionStorage.setItem('user', user);
   token.set(given);

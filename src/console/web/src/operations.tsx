@@ -30,7 +30,7 @@ function Cancel({ name, uid, volumes }: { name: string; uid: string; volumes: Th
     <Confirm title={`Cancel the operation ${name}?`} verb="Cancel the operation" requests={requests} check={check}>
       {created.length ? (
         <label>
-          <input type="checkbox" checked={deletes} onChange={() => setDeletes(!deletes)} /> Delete the new claim{' '}
+          <input type="checkbox" checked={deletes} onChange={() => setDeletes(!deletes)} /> Delete the claim{' '}
           {created.map(({ claim }) => claim).join(', ')}, which would stay without data
         </label>
       ) : null}

@@ -30,6 +30,9 @@ export function comparable(yaml: string): string {
   return yaml.replace(/^metadata:\n(?:(?: .*)?\n)*/m, (part) => part.replace(/^  (resourceVersion|generation): .*\n/gm, ''));
 }
 
+/** A controller may write the status between two answers. */
+export const withoutStatus = (yaml: string): string => yaml.replace(/^status:.*\n(?:(?: .*)?\n)*/m, '');
+
 export function Changes({ before, after }: { before: string; after: string }): JSX.Element {
   const lines = shortened(difference(comparable(before), comparable(after)));
   if (!lines.some((line) => line && line.sign !== ' ')) return <p class="none">This changes nothing.</p>;
@@ -72,7 +75,9 @@ export function Yaml({ path, object }: { path: string; object: Thing }): JSX.Ele
     editor.current?.focus();
     const before = await read();
     const body = JSON.stringify(patchOf(base, text, before).changes);
-    setPlan({ before, body, text, after: readable(await write(body, '&dryRun=All')) });
+    const after = readable(await write(body, '&dryRun=All'));
+    const shown = (yaml: string) => (body.includes('"path":"/status') ? yaml : withoutStatus(yaml));
+    setPlan({ before: shown(before), body, text, after: shown(after) });
   };
   const checked = draft && plan?.text === text ? plan : undefined;
   const apply = async () => {
