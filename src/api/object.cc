@@ -176,9 +176,8 @@ const Token* Object::index() const {
   if (indexed_) return &indexed_->root();
   lock.unlock();
   static auto& recent = *new Recent(kRecentDocuments);  // never destroyed: threads may outlive main()
-  (void)text();
   // Not make_shared: the cell's weak pointer would keep the memory of the Document itself.
-  indexed_ = std::make_unique<const Document>(opened_.empty() ? bytes() : opened_);
+  indexed_ = std::make_unique<const Document>(own_bytes());
   ++work_of_thread.indexed;
   // A handle with a tree belongs to a write in progress, whose object no cache will show.
   if (!parsed_) recent.keep(indexed_, indexed_->size());
@@ -214,6 +213,12 @@ SharedBytes Object::bytes() const {
     cell_->has_bytes.store(true, std::memory_order_release);
   }
   return cell_->bytes;
+}
+
+SharedBytes Object::own_bytes() const {
+  if (!cell_) return {};
+  (void)text();
+  return opened_.empty() ? bytes() : opened_;
 }
 
 std::string_view Object::api_version() const {

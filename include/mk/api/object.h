@@ -55,6 +55,10 @@ class Object {
   const Token* index() const MK_INSIDE;
   MK_BY_PATH const Json& json() const MK_INSIDE;
   SharedBytes bytes() const;
+  // The same bytes, but a closed object stays closed for other handles.
+  SharedBytes own_bytes() const;
+  // The same for all handles to this version of the object. What is derived from it can be kept under this.
+  std::shared_ptr<const void> identity() const { return cell_; }
   // json() as a value, which the only handle gives up without a copy.
   MK_BY_PATH Json take_json() &&;
 
