@@ -4,6 +4,7 @@
 
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
+#include "mk/base/strings.h"
 #include "mk/compat/longhorn.h"
 #include "rules.h"
 
