@@ -4,7 +4,7 @@
   files under 600 lines, functions under 75; co_spawn only in rt, Beast and asio/ssl only in net, no detached work,
   no catch (...) that swallows a cancellation; no circle of includes between the folders of a room;
   no unchecked string in a call of C (checked_calls.py); only the trash's collector deletes volumes (volume_deletions.py);
-  only base measures free space
+  only base measures free space; tests skip through test/skip.h
 """
 
 import collections
@@ -26,6 +26,7 @@ BANS = (  # pattern, rooms where it is allowed, what to do instead
     (re.compile(r"\basio::detached\b"), {"rt"}, "nothing runs unowned: use a rt::Group"),
     (re.compile(r"\.detach\(\)"), {"rt"}, "nothing runs unowned: use the blocking pool"),
     (re.compile(r"\bf?statvfs\s*\(|\bf_b(avail|free)\b"), {"base"}, "ask mk/base/disk_space.h, which knows the reserves"),
+    (re.compile(r"\bWARN\s*\("), set(), "use test/skip.h, so that a skipped test is counted"),
 )
 # A loop that does nothing but yield takes a whole processor while it waits.
 SPINS = re.compile(r"\b(while|for) \([^\n]*\)\s*(YIELD|\{\s*YIELD\s*\})".replace("YIELD", r"co_await (rt::)?(yield|when_idle)\(\);"))

@@ -10,6 +10,7 @@
 #include "mk/firewall/order.h"
 #include "mk/netlink/devices.h"
 #include "mk/rt/process.h"
+#include "skip.h"
 
 using namespace mk;
 using namespace mk::firewall;
@@ -26,7 +27,7 @@ constexpr const char* kServiceChains =
 class OwnNetwork {
  public:
   OwnNetwork() : entered_(::unshare(CLONE_NEWNET) == 0) {
-    if (!entered_) WARN("SKIPPED: needs root");
+    if (!entered_) mk::skip("needs root");
   }
   ~OwnNetwork() {
     if (entered_) CHECK(::setns(before_.get(), CLONE_NEWNET) == 0);

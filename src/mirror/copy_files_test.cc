@@ -15,6 +15,7 @@
 #include "mk/base/files.h"
 #include "mk/base/sys_error.h"
 #include "mk/base/temp_dir.h"
+#include "skip.h"
 #include "source_tree.h"
 #include "tool.h"
 
@@ -85,7 +86,7 @@ Result<void> write_and_cut_power(const std::string& disk, int sector_bytes, int 
 
 TEST_CASE("a write to a copy survives a power cut without a flush") {
   if (::geteuid() != 0) {
-    WARN("SKIPPED: needs root for loop devices");
+    mk::skip("needs root for loop devices");
     return;
   }
   const int sector_bytes = GENERATE(512, 4096);
@@ -159,7 +160,7 @@ TEST_CASE("files that were copied are trusted only if they were not attached") {
   const ReleasedVolume old;
   const CopyFiles files = old.files(0), copied(old.directory.path(), old.name(0));
   if (files.image_identity() == "any") {
-    WARN("SKIPPED: the temporary directory has no inode generations");
+    mk::skip("the temporary directory has no inode generations");
     return;
   }
   REQUIRE(files.save({.is_attached = true, .image = files.image_identity()}).ok());

@@ -11,6 +11,7 @@
 #include "mk/base/unique_fd.h"
 #include "mk/netlink/nftables.h"
 #include "mk/rt/process.h"
+#include "skip.h"
 
 namespace mk::mirror {
 namespace {
@@ -59,7 +60,7 @@ Result<void> publish_service(const IpAddress& address) {
 // The calling thread gets a network of its own.
 void check_filter() {
   if (::unshare(CLONE_NEWNET) != 0) {
-    WARN("SKIPPED: needs root");
+    mk::skip("needs root");
     return;
   }
   CHECK(rt::run_process_blocking(rt::Command({"ip", "link", "set", "lo", "up"})).ok());

@@ -8,6 +8,7 @@
 #include <cstring>
 
 #include "mk/base/unique_fd.h"
+#include "skip.h"
 
 namespace {
 
@@ -36,7 +37,7 @@ struct Bound {
 
 TEST_CASE("A port is reachable unless its listener is on the loopback interface", "[root]") {
   if (::geteuid() != 0) {
-    WARN("SKIPPED: entering a network namespace needs root");
+    mk::skip("entering a network namespace needs root");
     return;
   }
   const Bound any4("0.0.0.0"), any6("::"), loopback4("127.0.0.2"), mapped("::ffff:127.0.0.1"),

@@ -1,5 +1,6 @@
 #include <thread>
 
+#include "skip.h"
 #include "test_network.h"
 
 using namespace mk;
@@ -81,7 +82,7 @@ TEST_CASE("two nodes behind different NATs use the relay until one NAT forwards 
   cloud.space.enter();
   auto netlink = Netlink::open();
   if (const auto made = netlink->put_wireguard("trial", 1420); !made.ok()) {
-    WARN("LEFT OUT, as test/machines/kernel.py runs it: " << made.error().message());
+    mk::leave_out(made.error().message());
     return;
   }
   // The cloud's machine also connects the two routers.

@@ -7,6 +7,7 @@
 
 #include "containers/test_node.h"
 #include "routed_network.h"
+#include "skip.h"
 
 // Nodes with pods for unit tests, in network namespaces on one machine. Needs root.
 namespace mk::podnetwork::testing {
@@ -35,7 +36,7 @@ inline bool skip_without_network() {
   if (skip_without_runtime()) return true;
   const auto iptables = rt::run_process_blocking(rt::Command({"iptables-restore", "--version"}));
   if (iptables.ok() && iptables->success()) return false;
-  WARN("SKIPPED: needs iptables");
+  mk::skip("needs iptables");
   return true;
 }
 
@@ -92,7 +93,7 @@ struct NetNode {
     space.enter();
     node.reset();
     const auto down = run(loop, network.tear_down());
-    if (!down.ok()) WARN(down.error().message());
+    if (!down.ok()) mk::remark(down.error().message());
     space.leave();
   }
   std::string serve(const std::string& text) {

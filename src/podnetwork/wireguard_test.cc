@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 
 #include "devices.h"
+#include "skip.h"
 #include "test_network.h"
 #include "wireguard.h"
 
@@ -24,7 +25,7 @@ bool skip_without_wireguard(const Namespace& space) {
   (void)netlink->delete_link("trial");
   space.leave();
   if (made.ok()) return false;
-  WARN("LEFT OUT, as test/machines/kernel.py runs it: " << made.error().message());
+  mk::leave_out(made.error().message());
   return true;
 }
 

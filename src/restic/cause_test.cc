@@ -7,6 +7,7 @@
 #include "mk/base/temp_dir.h"
 #include "mk/restic/node_job.h"
 #include "mk/restic/restic.h"
+#include "skip.h"
 
 using namespace mk;
 using namespace mk::restic;
@@ -42,7 +43,7 @@ TEST_CASE("the messages of restic 0.14 and 0.18 have their causes") {
 
 TEST_CASE("the installed restic reports a missing snapshot and an altered index as damage") {
   if (!installed_version().ok()) {
-    WARN("SKIPPED: needs restic");
+    mk::skip("needs restic");
     return;
   }
   const TempDir root;

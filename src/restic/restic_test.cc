@@ -10,6 +10,7 @@
 #include "mk/base/unique_fd.h"
 #include "mk/restic/node_job.h"
 #include "mk/rt/loop.h"
+#include "skip.h"
 
 using namespace mk;
 using namespace mk::restic;
@@ -100,7 +101,7 @@ TEST_CASE("a child's lines and errors are read, and a stop ends it") {
 
 TEST_CASE("a confined child follows no link out of its directory", "[root]") {
   if (::geteuid() != 0 || !can_confine()) {
-    WARN("SKIPPED: needs root and Linux 5.10");
+    mk::skip("needs root and Linux 5.10");
     return;
   }
   const TempDir root;

@@ -10,6 +10,7 @@
 #include "mk/base/temp_dir.h"
 #include "mk/rt/event.h"
 #include "mk/store/sim_disk.h"
+#include "skip.h"
 
 using namespace mk;
 using namespace mk::store;
@@ -110,7 +111,7 @@ TEST_CASE("Writes past the page cache and through it make one file") {
   auto disk = make_real_disk();
   auto file = disk->open(temp.path() + "/f", Disk::Open::kCreate).value();
   REQUIRE(file->write(0, std::string(2000, 'a')).ok());
-  if (!file->bypass_cache()) WARN("the file system of /tmp has no direct writes");
+  if (!file->bypass_cache()) mk::remark("the file system of /tmp has no direct writes");
   std::string expected(2000, 'a');
   auto random = rt::make_random(3);
   for (int i = 0; i < 60; ++i) {

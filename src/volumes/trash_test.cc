@@ -17,6 +17,7 @@
 #include "mk/host/fs.h"
 #include "mk/volumes/ephemeral.h"
 #include "mk/volumes/trash_collector.h"
+#include "skip.h"
 
 using namespace mk;
 using namespace mk::volumes;
@@ -52,7 +53,7 @@ struct Site {
   void on_disk(const std::string& mount, const std::function<void()>& test) const {
     std::async(std::launch::async, [&] {
       if (::unshare(CLONE_NEWNS) != 0 || !file_exists("/dev/loop-control")) {
-        WARN("skipped: the test needs root and loop devices");
+        mk::skip("needs root and loop devices");
         return;
       }
       REQUIRE(::mount(nullptr, "/", nullptr, MS_REC | MS_PRIVATE, nullptr) == 0);

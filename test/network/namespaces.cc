@@ -8,11 +8,11 @@
 #include <array>
 #include <catch2/catch.hpp>
 #include <cerrno>
-#include <cstdio>
 #include <cstdlib>
 #include <string_view>
 
 #include "network/namespaces.h"
+#include "skip.h"
 
 namespace mk::testing {
 
@@ -66,7 +66,7 @@ bool skipped() {
   bool can = false;
   std::thread([&] { can = unshare(CLONE_NEWNET) == 0; }).join();
   if (geteuid() == 0 && can) return false;
-  std::fprintf(stderr, "\n*** SKIPPED: [root] test: needs root to make network namespaces ***\n\n");
+  mk::skip("needs root to make network namespaces");
   return true;
 }
 

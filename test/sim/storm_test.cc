@@ -8,6 +8,7 @@
 
 #include "quiet.h"
 #include "seeds.h"
+#include "skip.h"
 #include "world.h"
 
 // MK_SEED=N runs that seed alone, with its log; MK_SEEDS=N so many, from 1 on.
@@ -93,7 +94,7 @@ TEST_CASE(
   } else {
     sum = run_beside(first, count, std::max(1u, std::thread::hardware_concurrency()));
   }
-  WARN(fmt::format(
+  mk::remark(fmt::format(
       "{} seeds: {} writes acknowledged, {} reads, {} events, {} crashes, {} changes of members, {} "
       "compactions, {} snapshots",
       sum.seeds, sum.acknowledged, sum.reads, sum.events, sum.crashes, sum.members, sum.compactions,

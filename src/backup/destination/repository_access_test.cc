@@ -12,6 +12,7 @@
 #include "mk/pki/foreign.h"
 #include "mk/restic/restic.h"
 #include "mk/rt/loop.h"
+#include "skip.h"
 
 using namespace mk;
 using namespace mk::backup;
@@ -135,7 +136,7 @@ struct Repositories {
 
 bool lacks_restic() {
   if (restic::installed_version().ok()) return false;
-  WARN("the test needs restic");
+  mk::skip("needs restic");
   return true;
 }
 

@@ -13,6 +13,7 @@
 #include "mk/base/unique_fd.h"
 #include "mk/rt/process.h"
 #include "mk/runtime/cgroups.h"
+#include "skip.h"
 
 using namespace mk;
 using namespace mk::kubelet;
@@ -39,7 +40,7 @@ TEST_CASE("a pod pauses while one of its processes with several threads executes
   const std::string root = "/mk-test-pause-" + std::to_string(::getpid());
   const auto cgroups = runtime::Cgroups::detect(root);
   if (::geteuid() != 0 || !cgroups.ok() || cgroups->freezer_file("pod").empty()) {
-    WARN("SKIPPED: needs root and a freezer cgroup");
+    mk::skip("needs root and a freezer cgroup");
     return;
   }
 

@@ -8,6 +8,7 @@
 #include "mk/base/files.h"
 #include "mk/base/temp_dir.h"
 #include "mk/host/folder_watch.h"
+#include "skip.h"
 #include "static_pods/static_pods.h"
 #include "testing/pods_on_node.h"
 #include "testing/viewed.h"
@@ -113,7 +114,7 @@ int follow_without_inotify(const std::string& folder) {
 
 TEST_CASE("a folder is followed where the kernel has no inotify instance left", "[root]") {
   if (::geteuid() != 0) {
-    WARN("SKIPPED: needs root to take the instances away");
+    mk::skip("needs root to take the instances away");
     return;
   }
   const TempDir dir;

@@ -2,6 +2,7 @@
 
 #include "mk/base/log.h"
 #include "sim_cluster.h"
+#include "skip.h"
 
 using namespace mk;
 using namespace mk::quorum;
@@ -168,8 +169,8 @@ TEST_CASE("no storm makes servers disagree, forget what they acknowledged or ans
     terms += storm.cluster.leaders.size();
   }
   mk::Log::set_level(LogLevel::kInfo);
-  WARN(fmt::format("{} seeds: {} acknowledged, {} reads, {} snapshots, {} leaders", count, acknowledged,
-                   reads, installed, terms));
+  mk::remark(fmt::format("{} seeds: {} acknowledged, {} reads, {} snapshots, {} leaders", count, acknowledged,
+                         reads, installed, terms));
   if (count >= 100) {
     CHECK(acknowledged > 1000);
     CHECK(reads > 1000);

@@ -1,6 +1,7 @@
 #include "containers/device_filter.h"
 
 #include "containers/test_node.h"
+#include "skip.h"
 
 using namespace mk;
 using namespace mk::runtime;
@@ -11,7 +12,7 @@ TEST_CASE("a device filter denies its own device and no other", "[root]") {
   const std::string tree =
       file_exists("/sys/fs/cgroup/unified") ? "/sys/fs/cgroup/unified" : "/sys/fs/cgroup";
   if (!file_exists(tree + "/cgroup.controllers")) {
-    WARN("SKIPPED: needs a tree of cgroup v2");
+    mk::skip("needs a tree of cgroup v2");
     return;
   }
   const std::string group = tree + "/mk-filter-" + std::to_string(::getpid());

@@ -4,6 +4,7 @@
 
 #include "containers/test_node.h"
 #include "containers/trial_container.h"
+#include "skip.h"
 #include "supervisor/image.h"
 
 using namespace mk;
@@ -80,7 +81,7 @@ TEST_CASE("a pod with users of its own is root inside and nobody outside", "[roo
   if (skip_without_runtime()) return;
 #if defined(__has_feature)
 #if __has_feature(thread_sanitizer)
-  WARN("SKIPPED: the thread sanitizer does not bear a process that shares our memory (id_mapping.cc)");
+  mk::skip("the thread sanitizer does not bear a process that shares our memory (id_mapping.cc)");
   return;
 #endif
 #endif
@@ -442,8 +443,8 @@ TEST_CASE("how long a pod takes to start", "[root][.measure]") {
     const auto started = now();
     const auto ms = [](auto d) { return std::chrono::duration<double, std::milli>(d).count(); };
     const auto memory = *read_file("/proc/" + std::to_string(supervisor_pid(node, pod.id)) + "/smaps_rollup");
-    WARN("sandbox " << ms(made - start) << " create " << ms(created - made) << " start "
-                    << ms(started - created) << " ms; " << memory.substr(memory.find("Rss"), 60));
+    mk::remark(fmt::format("sandbox {} create {} start {} ms; {}", ms(made - start), ms(created - made),
+                           ms(started - created), memory.substr(memory.find("Rss"), 60)));
   }
 }
 

@@ -9,6 +9,7 @@
 #include "containers/spec.h"
 #include "mk/base/files.h"
 #include "mk/base/temp_dir.h"
+#include "skip.h"
 
 using namespace mk;
 using namespace mk::runtime;
@@ -134,7 +135,7 @@ TEST_CASE("SELinux: a privileged container has labelled files but no label of it
 
 TEST_CASE("SELinux: a volume is relabelled without following the links in it", "[root]") {
   if (::geteuid() != 0) {
-    WARN("SKIPPED: needs root");
+    mk::skip("needs root");
     return;
   }
   const TempDir dir;
@@ -154,7 +155,7 @@ TEST_CASE("SELinux: a volume is relabelled without following the links in it", "
 
 TEST_CASE("SELinux: a runtime that is a domain's entry point runs from a current copy", "[root]") {
   if (::geteuid() != 0) {
-    WARN("SKIPPED: needs root");
+    mk::skip("needs root");
     return;
   }
   const TempDir dir;

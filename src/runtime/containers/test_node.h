@@ -13,6 +13,7 @@
 #include "images/testing.h"
 #include "mk/base/strings.h"
 #include "mk/rt/process.h"
+#include "skip.h"
 
 // A node with real runc, overlayfs and namespaces, for tests that run as root.
 namespace mk::runtime::testing {
@@ -29,7 +30,7 @@ inline bool skip_without_runtime() {
   else if (!Cgroups::detect("").ok())
     missing = "mounted cgroups";
   if (missing.empty()) return false;
-  WARN("SKIPPED: needs " << missing);
+  mk::skip("needs " + missing);
   return true;
 }
 
@@ -64,14 +65,14 @@ struct TestNode {
       for (int attempt = static_cast<int>(pod.sandbox.attempt); attempt >= 0; --attempt) {
         auto removed =
             run(loop, runtime->remove_sandbox(pod.sandbox.pod_uid + "-" + std::to_string(attempt)));
-        if (!removed.ok()) WARN(removed.error().message());
+        if (!removed.ok()) mk::remark(removed.error().message());
       }
     end_runtime();
     cgroups->kill_all("/" + root_cgroup);
     (void)cgroups->remove_pod("kubepods");
     (void)Cgroups::detect("")->remove_pod(root_cgroup);
     auto removed = remove_tree(dir);
-    if (!removed.ok()) WARN(removed.error().message());
+    if (!removed.ok()) mk::remark(removed.error().message());
   }
 
   // On the loop: cancelling tasks from outside would race with their end.

@@ -4,6 +4,7 @@
 
 #include "images/test_store.h"
 #include "mk/base/strings.h"
+#include "skip.h"
 
 using namespace mk;
 using namespace mk::runtime;
@@ -354,19 +355,22 @@ TEST_CASE("challenges are read") {
 // MK_TEST_IMAGE=127.0.0.1:5000/lib/bb:v1 runtime_test "[.registry]"
 TEST_CASE("pull from a real registry", "[.registry]") {
   const char* image = std::getenv("MK_TEST_IMAGE");
-  if (image == nullptr || skip_without_root()) return;
+  if (image == nullptr) return mk::skip("needs MK_TEST_IMAGE");
+  if (skip_without_root()) return;
   Store store("", {10, 30});
   const auto pulled = store.pull(image);
   if (!pulled.ok()) FAIL(pulled.error().message());
-  WARN(pulled->id << " " << pulled->size << " bytes");
+  mk::remark(pulled->id + " " + std::to_string(pulled->size) + " bytes");
 }
 
 // MK_TEST_TARBALL=image.tar runtime_test "[.tarball]"
 TEST_CASE("import a real tarball", "[.tarball]") {
   const char* path = std::getenv("MK_TEST_TARBALL");
-  if (path == nullptr || skip_without_root()) return;
+  if (path == nullptr) return mk::skip("needs MK_TEST_TARBALL");
+  if (skip_without_root()) return;
   Store store;
   const auto imported = store.import(path);
   if (!imported.ok()) FAIL(imported.error().message());
-  for (const auto& image : *imported) WARN(join(image.names, " ") << " " << image.size << " bytes");
+  for (const auto& image : *imported)
+    mk::remark(join(image.names, " ") + " " + std::to_string(image.size) + " bytes");
 }

@@ -6,6 +6,7 @@
 #include "images/test_registry.h"
 #include "images/testing.h"
 #include "mk/base/strings.h"
+#include "skip.h"
 
 // An image store and a registry's content, for the tests of pulls.
 namespace mk::runtime::store_testing {
@@ -61,7 +62,7 @@ struct Store {
 
 inline bool skip_without_root() {
   if (::geteuid() == 0) return false;
-  WARN("SKIPPED: needs root to unpack layers with their owners");
+  mk::skip("needs root to unpack layers with their owners");
   return true;
 }
 

@@ -10,6 +10,7 @@
 #include "images/layers.h"
 #include "images/rootfs.h"
 #include "images/testing.h"
+#include "skip.h"
 
 using namespace mk;
 using namespace mk::runtime;
@@ -19,7 +20,7 @@ namespace {
 
 bool skip_without_root(const char* what) {
   if (::geteuid() == 0) return false;
-  WARN("SKIPPED: needs root for " << what);
+  mk::skip(std::string("needs root for ") + what);
   return true;
 }
 
@@ -316,7 +317,7 @@ TEST_CASE("a layer keeps access control lists", "[root]") {
       44);
   Layer layer;
   if (::setxattr(layer.dir.path().c_str(), "system.posix_acl_access", acl.data(), acl.size(), 0) != 0) {
-    WARN("SKIPPED: the temporary directory's file system has no access control lists");
+    mk::skip("the temporary directory's file system has no access control lists");
     return;
   }
   std::vector<TarEntry> entries = {{"file", AE_IFREG, "1", 0640}};

@@ -1,6 +1,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "skip.h"
 #include "testing/csi_node.h"
 #include "testing/viewed.h"
 #include "volumes/ownership.h"
@@ -279,7 +280,7 @@ TEST_CASE("the pod's group owns what the driver leaves to the kubelet, all the w
   TempDir dir;
   REQUIRE(make_dirs(dir.path() + "/a/b").ok());
   REQUIRE(write_file(dir.path() + "/a/b/f", "x").ok());
-  if (::geteuid() != 0) return;
+  if (::geteuid() != 0) return mk::skip("needs root");
   REQUIRE(own_tree_by_group(dir.path(), 4711).ok());
   struct stat info;
   REQUIRE(::stat((dir.path() + "/a/b/f").c_str(), &info) == 0);
