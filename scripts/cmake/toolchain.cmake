@@ -174,6 +174,7 @@ target_link_libraries(mk_archive INTERFACE ${MK_ARCHIVE_LIBRARY} ${MK_LZMA_LIBRA
 target_link_options(mk_archive INTERFACE -Wl,--gc-sections)  # what nobody calls asks for those libraries
 
 # ISA-L decodes the gzip of images wherever its header is (src/runtime/images/gzip_decoder.cc), and zlib elsewhere.
+# src/net/gzip_writer.cc compresses with it.
 add_library(mk_isal INTERFACE)
 find_path(MK_ISAL_INCLUDE isa-l/igzip_lib.h)
 if(MK_ISAL_INCLUDE)

@@ -2,7 +2,9 @@
 
 #include <zlib.h>
 
+#include <array>
 #include <catch2/catch.hpp>
+#include <random>
 
 using namespace mk;
 
@@ -44,6 +46,32 @@ TEST_CASE("gzip written in pieces reads back whole") {
   std::string empty;
   nothing.finish(empty);
   CHECK(gunzip(empty).empty());
+}
+
+TEST_CASE("zlib reads gzip of any pieces, and all text so far after each flush") {
+  for (unsigned seed = 1; seed <= 60; ++seed) {
+    INFO("seed " << seed);
+    std::mt19937 random(seed);
+    net::GzipWriter writer;
+    net::GzipReader reader;
+    std::string text, packed, read;
+    std::size_t packed_read = 0;
+    for (auto steps = random() % 40; steps > 0; --steps) {
+      // Random bytes do not shrink, so they fill the blocks of the output.
+      const auto letters = std::array{1U, 4U, 256U}[random() % 3];
+      std::string piece(random() % (1U << (random() % 18)), '\0');
+      for (char& each : piece) each = static_cast<char>(random() % letters);
+      text += piece;
+      writer.write(piece, packed);
+      if (random() % 3 != 0) continue;
+      writer.flush(packed);
+      REQUIRE(reader.read(std::string_view(packed).substr(packed_read), read).ok());
+      packed_read = packed.size();
+      REQUIRE((read == text));
+    }
+    writer.finish(packed);
+    REQUIRE((gunzip(packed) == text));
+  }
 }
 
 TEST_CASE("gzip is accepted when it is named with a quality above zero") {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -24,8 +25,8 @@ class GzipWriter {
   void finish(std::string& out);
 
  private:
+  enum class Step : std::uint8_t { kWrite, kFlush, kFinish };
   struct State;
-  void run(std::string_view text, int flush, std::string& out);
   std::unique_ptr<State> state_;
 };
 
