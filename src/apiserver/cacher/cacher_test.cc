@@ -136,7 +136,7 @@ TEST_CASE("history and watch buffers are bounded in bytes, at the cost of the la
   CHECK(secrets.watch(filter(""), 0).ok());
 }
 
-TEST_CASE("pages by node, by label and of everything show one revision and visit few objects") {
+TEST_CASE("pages by a field, by a label and of everything show one revision and visit few objects") {
   FakeStore store;
   Cacher cacher(store);
   const auto& cache = cacher.resource(api::resources::kPods);
@@ -147,12 +147,14 @@ TEST_CASE("pages by node, by label and of everything show one revision and visit
     api::set(pod, "metadata.name", api::text(name));
     api::set(pod, "metadata.labels.app", api::text(std::to_string(random() % 20)));
     if (random() % 8 != 0) api::set(pod, "spec.nodeName", api::text(std::to_string(random() % 20)));
+    api::set(pod, "status.podIP", api::text(random() % 8 == 0 ? "" : std::to_string(random() % 20)));
     store.change("pods/" + ns + "/" + name, encode_stored(pod), random() % 5 == 0);
   };
   for (int i = 0; i < 2000; ++i) change();
-  for (int round = 0; round < 12; ++round) {
+  for (int round = 0; round < 24; ++round) {
+    const char* field = round < 12 ? "spec.nodeName=7" : "status.podIP=7";
     const Filter chosen = make_filter(*api::find_builtin(api::resources::kPods), round % 2 == 0 ? "" : "b",
-                                      round % 3 == 0 ? "app=7" : "", round % 3 == 1 ? "spec.nodeName=7" : "")
+                                      round % 3 == 0 ? "app=7" : "", round % 3 == 1 ? field : "")
                               .value();
     Texts expected, listed;
     cache.for_each(chosen.ns, [&](const Object& pod) {

@@ -6,16 +6,15 @@ namespace mk::apiserver {
 namespace {
 
 constexpr std::size_t kIndexFrom = 256;  // objects; fewer are scanned
-constexpr std::size_t kLabelIndexesMax = 6;
-constexpr char kNodeField[] = "spec.nodeName";
+constexpr std::size_t kIndexesMax = 6;   // besides that of kNodeField, which every agent uses
+constexpr char kFieldMark = '.';         // no label begins with it
+constexpr char kNodeField[] = ".spec.nodeName";
 
 // An empty value is not indexed.
-std::string index_value(const api::Object& object, const std::string& label) {
+std::string index_value(const api::Object& object, const std::string& name) {
   if (!object) return {};
-  if (!label.empty()) return std::string(object.label(label));
-  const std::string_view node = object.text_at(kNodeField);
-  // In a custom resource the field may be a number.
-  return node.empty() ? selected_value(object, kNodeField) : std::string(node);
+  return name.starts_with(kFieldMark) ? selected_value(object, name.substr(1))
+                                      : std::string(object.label(name));
 }
 
 }  // namespace
@@ -25,8 +24,8 @@ ObjectTable::Entry ObjectTable::put(const api::Key& key, const api::Object& obje
   if (fresh) ++in_namespace_[key.ns];
   Entry replaced = std::exchange(at->second, Entry{object, size});
   const api::Object before = replaced.object.open();
-  for (auto& [label, index] : indexes_) {
-    const std::string was = index_value(before, label), is = index_value(object, label);
+  for (auto& [name, index] : indexes_) {
+    const std::string was = index_value(before, name), is = index_value(object, name);
     if (was == is) continue;
     if (!is.empty()) index.by_value[is].insert(&*at);
     if (was.empty()) continue;
@@ -52,14 +51,14 @@ void ObjectTable::drop_unused_indexes() {
     at = std::exchange(at->second.used, false) ? std::next(at) : indexes_.erase(at);
 }
 
-const ObjectTable::Rows* ObjectTable::indexed(const std::string& label, const std::string& value) const {
+const ObjectTable::Rows* ObjectTable::indexed(const std::string& name, const std::string& value) const {
   if (value.empty()) return nullptr;
-  if (!label.empty() && !indexes_.contains(label) && indexes_.size() - indexes_.count("") >= kLabelIndexesMax)
-    return nullptr;
-  const auto [at, fresh] = indexes_.try_emplace(label);
+  const bool is_full = indexes_.size() - indexes_.count(kNodeField) >= kIndexesMax;
+  if (is_full && name != kNodeField && !indexes_.contains(name)) return nullptr;
+  const auto [at, fresh] = indexes_.try_emplace(name);
   Index& index = at->second;
   for (auto row = entries_.begin(); fresh && row != entries_.end(); ++row) {
-    const std::string own = index_value(row->second.object.open(), label);
+    const std::string own = index_value(row->second.object.open(), name);
     if (own.empty()) continue;
     Rows& rows = index.by_value[own];
     rows.insert(rows.end(), &*row);
@@ -72,12 +71,19 @@ const ObjectTable::Rows* ObjectTable::indexed(const std::string& label, const st
 
 const ObjectTable::Rows* ObjectTable::candidates(const Filter& filter) const {
   if (!filter.looks_inside() || !filter.name.empty() || size_in(filter.ns) < kIndexFrom) return nullptr;
-  for (const api::FieldTerm& term : filter.fields)
-    if (term.equal && term.path == kNodeField && !term.value.empty()) return indexed("", term.value);
+  std::vector<std::pair<std::string, std::string>> terms;  // the name of an index, and the wanted value
+  for (const auto& term : filter.labels.requirements())
+    if (term.op == api::LabelSelector::Op::kIn && term.values.size() == 1)
+      terms.emplace_back(term.key, term.values.front());
+  for (const api::FieldTerm& term : filter.fields) {
+    if (!term.equal || term.value.empty()) continue;
+    const std::string name = kFieldMark + term.path;
+    if (name == kNodeField) return indexed(name, term.value);
+    terms.emplace_back(name, term.value);
+  }
   const Rows* fewest = nullptr;
-  for (const auto& term : filter.labels.requirements()) {
-    if (term.op != api::LabelSelector::Op::kIn || term.values.size() != 1) continue;
-    const Rows* rows = indexed(term.key, term.values.front());
+  for (const auto& [name, value] : terms) {
+    const Rows* rows = indexed(name, value);
     if (rows != nullptr && (fewest == nullptr || rows->size() < fewest->size())) fewest = rows;
     if (fewest != nullptr && fewest->size() < kIndexFrom) break;
   }

@@ -9,8 +9,8 @@
 
 namespace mk::apiserver {
 
-// The current objects of one resource, in the order of namespace and name. The first list that selects by a
-// label's value or by spec.nodeName builds an index for it, which takes 48 bytes for each object.
+// The current objects of one resource, in the order of namespace and name. The first list that selects by the
+// value of a label or of a field builds an index for it, which takes 48 bytes for each object.
 class ObjectTable {
  public:
   struct Entry {
@@ -57,11 +57,11 @@ class ObjectTable {
 
   // These return nullptr if no index applies.
   const Rows* candidates(const Filter& filter) const;
-  const Rows* indexed(const std::string& label, const std::string& value) const;
+  const Rows* indexed(const std::string& name, const std::string& value) const;
 
   Entries entries_;
   std::map<std::string, std::size_t> in_namespace_;
-  mutable std::map<std::string, Index> indexes_;  // by label; "" stands for spec.nodeName
+  mutable std::map<std::string, Index> indexes_;  // by a label, or by a dot and a field's path
 };
 
 }  // namespace mk::apiserver
