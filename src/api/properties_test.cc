@@ -82,7 +82,8 @@ TEST_CASE("malformed objects are rejected, or decode to a stable form") {
   for_each_kind([](const ResourceInfo& resource, const Type& type, Generator random) {
     for (int i = 0; i < 10; ++i) {
       auto good = random.value(type, 6, 0), bad = random.value(type, 6, 8);
-      CHECK(table_cells(resource.gvk(), bad, 0).size() == table_cells(resource.gvk(), good, 0).size());
+      CHECK(table_cells(resource.gvk(), Object(bad), 0).size() ==
+            table_cells(resource.gvk(), Object(good), 0).size());
       for (const auto& patched : {apply_strategic_merge_patch(type, good, bad), apply_json_patch(good, bad),
                                   server_side_apply(type, &good, bad, by("m"))}) {
         if (patched.ok()) {

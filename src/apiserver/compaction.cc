@@ -36,6 +36,7 @@ rt::Task<> expire_caches(Cacher& cacher, Metrics& metrics, const ResourceTable& 
     const store::Revision keep_from = cacher.revision();
     co_await clock.sleep_for(kHistoryAge);
     cacher.expire_history(keep_from);
+    cacher.encoded_items().drop_unused();
     metrics.drop_unserved(table);
   }
 }

@@ -4,7 +4,7 @@
 #include <string_view>
 #include <vector>
 
-#include "mk/api/json.h"
+#include "mk/api/object.h"
 #include "mk/api/types.h"
 #include "mk/base/bytes.h"
 
@@ -24,7 +24,7 @@ bool has_protobuf(const Gvk& kind);
 Result<Json> decode_protobuf(std::string_view body);
 
 // kInternalError if the kind has no message or a value does not have its field's type.
-Result<std::string> encode_protobuf(const Json& object);
+Result<std::string> encode_protobuf(const Object& object);
 
 // A list's message, made item by item: no large document, and whoever makes it can pause between items.
 class ProtobufList {
@@ -33,7 +33,7 @@ class ProtobufList {
   static Result<ProtobufList> begin(const Gvk& list_kind, const Json& metadata);
   // The body is head(), the items, and tail(). The head contains the total size of the items.
   std::string head(std::size_t items_size) const;
-  Result<std::string> item(const Json& object) const;
+  Result<std::string> item(const Object& object) const;
   static std::string tail();
 
  private:
@@ -46,6 +46,6 @@ class ProtobufList {
 
 // metav1.WatchEvent as it goes over a stream: the bare message, its object in an envelope of its own. Frames
 // (four bytes of big-endian length before each event) are part of the result.
-Result<std::string> encode_protobuf_watch_frame(std::string_view type, const Json& object);
+Result<std::string> encode_protobuf_watch_frame(std::string_view type, const Object& object);
 
 }  // namespace mk::api

@@ -117,17 +117,25 @@ class WireWriter {
     out_.append(value);
   }
 
-  // A length-delimited value written between the two calls: the length goes in front when it is known.
+  // A length-delimited value written between the two calls: the length goes in front when it is known. Most
+  // lengths fit into the one byte that is kept free for them, so that the value need not move.
   std::size_t begin(std::uint32_t field) {
     tag(field, kBytes);
+    out_.push_back('\0');
     return out_.size();
   }
   void end(std::size_t begun) {
+    const std::size_t size = out_.size() - begun;
+    if (size < 0x80) {
+      out_[begun - 1] = static_cast<char>(size);
+      return;
+    }
     std::string length;
-    put_varint(length, out_.size() - begun);
-    out_.insert(begun, length);
+    put_varint(length, size);
+    out_.replace(begun - 1, 1, length);
   }
 
+  void reserve(std::size_t size) { out_.reserve(size); }
   const std::string& written() const { return out_; }
   std::size_t size() const { return out_.size(); }
   void cut(std::size_t size) { out_.resize(size); }

@@ -17,7 +17,7 @@ struct Column {
 
 const std::vector<Column>& table_columns(const Gvk& kind);
 // One row's cells, in the columns' order. `now` (seconds since the epoch) for ages.
-JsonArray table_cells(const Gvk& kind, const Json& object, std::int64_t now_seconds);
+JsonArray table_cells(const Gvk& kind, const Object& object, std::int64_t now_seconds);
 
 // "5m", "2d3h", "<unknown>": Kubernetes' HumanDuration of a time span in seconds.
 std::string human_duration(std::int64_t seconds);

@@ -12,9 +12,9 @@ MK_FUZZ_TARGET(table, input) {
   if (lines.empty()) return;
   const Gvk kind = parse_gvk(str(lines[0], "apiVersion"), str(lines[0], "kind"));
   constexpr std::int64_t kNow = 1'800'000'000;
-  MK_ASSERT(table_cells(kind, lines[0], kNow).size() == table_columns(kind).size());
+  MK_ASSERT(table_cells(kind, Object(lines[0]), kNow).size() == table_columns(kind).size());
   const auto* type = builtin_schema().type(kind);
   FieldProblems unknown;
   if (type == nullptr || !decode(*type, lines[0], unknown).ok()) return;
-  MK_ASSERT(table_cells(kind, lines[0], kNow).size() == table_columns(kind).size());
+  MK_ASSERT(table_cells(kind, Object(lines[0]), kNow).size() == table_columns(kind).size());
 }

@@ -102,7 +102,7 @@ Json with_kind(Json object, const Gvk& kind) {
 }
 
 Json round_trip(const Json& object) {
-  const auto encoded = encode_protobuf(object);
+  const auto encoded = encode_protobuf(Object(object));
   INFO((encoded.ok() ? "" : encoded.error().message()));
   REQUIRE(encoded.ok());
   const auto decoded = decode_protobuf(*encoded);
@@ -164,7 +164,7 @@ TEST_CASE("lists, subresources, options and Status have a form; tables and custo
   }
   CHECK_FALSE(has_protobuf({"meta.k8s.io", "v1", "Table"}));
   CHECK_FALSE(has_protobuf({"example.com", "v1", "Widget"}));
-  CHECK_FALSE(encode_protobuf(json(R"({"kind":"Widget","apiVersion":"example.com/v1"})")).ok());
+  CHECK_FALSE(encode_protobuf(Object(json(R"({"kind":"Widget","apiVersion":"example.com/v1"})"))).ok());
 }
 
 TEST_CASE("a Namespace and a Pod, byte by byte") {
@@ -174,7 +174,7 @@ TEST_CASE("a Namespace and a Pod, byte by byte") {
       "0a 0f 0a 02 76 31 12 09 4e 61 6d 65 73 70 61 63 65"  // typeMeta {v1, Namespace}
       "12 05 0a 03 0a 01 61"                                // raw: metadata {name "a"}
       "1a 00 22 00");                                       // contentEncoding, contentType
-  CHECK(hex(encode_protobuf(ns).value()) == hex(ns_bytes));
+  CHECK(hex(encode_protobuf(Object(ns)).value()) == hex(ns_bytes));
   CHECK(decode_protobuf(ns_bytes).value() == ns);
 
   const auto pod = json(R"({"kind":"Pod","apiVersion":"v1",
@@ -201,7 +201,7 @@ TEST_CASE("a Namespace and a Pod, byte by byte") {
       "20 03"                                      //         periodSeconds 3}}
       "20 00"                                      //     terminationGracePeriodSeconds 0
       "1a 00 22 00");
-  CHECK(hex(encode_protobuf(pod).value()) == hex(pod_bytes));
+  CHECK(hex(encode_protobuf(Object(pod)).value()) == hex(pod_bytes));
   CHECK(decode_protobuf(pod_bytes).value() == pod);
 }
 
@@ -257,22 +257,40 @@ TEST_CASE("special forms") {
   CHECK_FALSE(api::parse_duration("s"));
 }
 
+TEST_CASE("a schema may describe the field sets of managedFields, which the index of an object skips") {
+  const auto crd = json(R"({"kind":"CustomResourceDefinition","apiVersion":"apiextensions.k8s.io/v1",
+    "metadata":{"managedFields":[{"fieldsV1":{"f:spec":{"k:{\"a\":1}":{}}}}]},
+    "spec":{"versions":[{"name":"v1","served":true,"storage":true,"schema":{"openAPIV3Schema":{"properties":{
+      "managedFields":{"properties":{"fieldsV1":{"type":"object"}}}}}}}]}})");
+  const Json back = round_trip(crd);
+  CHECK(back.at("metadata") == crd.at("metadata"));
+  CHECK(back.at("spec").at("versions") == crd.at("spec").at("versions"));
+}
+
+TEST_CASE("text with escapes and lengths of one, two and three bytes survives") {
+  for (const std::size_t size : {0, 100, 120, 127, 128, 16'370, 16'384, 100'000}) {
+    const std::string value = "\"\\\n\x01\xc3\xa4" + std::string(size, 'x');
+    const Json map{{"kind", "ConfigMap"}, {"apiVersion", "v1"}, {"data", JsonObject{{"a\"b", value}}}};
+    CHECK((round_trip(map) == map));
+  }
+}
+
 TEST_CASE("a list in pieces is the list in one") {
   const auto list = json(R"({"kind":"ConfigMapList","apiVersion":"v1","metadata":{"resourceVersion":"7"},
     "items":[{"metadata":{"name":"a"}},{"metadata":{"name":"b"},"data":{"k":"v"}}]})");
   auto pieces = ProtobufList::begin({"", "v1", "ConfigMapList"}, list.at("metadata"));
   REQUIRE(pieces.ok());
   std::string items;
-  for (const auto& item : list.at("items").as_array()) items += pieces->item(item).value();
+  for (const auto& item : list.at("items").as_array()) items += pieces->item(Object(item)).value();
   const std::string whole = pieces->head(items.size()) + items + ProtobufList::tail();
-  CHECK(hex(whole) == hex(encode_protobuf(list).value()));
+  CHECK(hex(whole) == hex(encode_protobuf(Object(list)).value()));
   CHECK(decode_protobuf(whole).value() == list);
 }
 
 TEST_CASE("a watch event is a length and a bare message") {
   const auto ns = json(R"({"kind":"Namespace","apiVersion":"v1"})");
-  const auto inside = encode_protobuf(ns).value();
-  const auto frame = encode_protobuf_watch_frame("ADDED", ns).value();
+  const auto inside = encode_protobuf(Object(ns)).value();
+  const auto frame = encode_protobuf_watch_frame("ADDED", Object(ns)).value();
   CHECK(hex(frame.substr(0, 15)) == hex(bytes_of("00 00 00 26 0a 05 41 44 44 45 44 12 1d 0a 1b")));
   CHECK(frame.substr(15) == inside);
 }
@@ -302,8 +320,8 @@ TEST_CASE("malformed bodies are refused with a reason") {
   CHECK(decode_protobuf(wrapped("Pod", bytes_of("a1 06 01 02 03 04 05 06 07 08 a5 06 01 02 03 04"))).ok());
   const auto good =
       encode_protobuf(
-          json(
-              R"({"kind":"Pod","apiVersion":"v1","metadata":{"name":"p","labels":{"k":"v"}},"spec":{"containers":[{"name":"c"}]}})"))
+          Object(json(
+              R"({"kind":"Pod","apiVersion":"v1","metadata":{"name":"p","labels":{"k":"v"}},"spec":{"containers":[{"name":"c"}]}})")))
           .value();
   for (std::size_t size = 0; size < good.size(); ++size)
     (void)decode_protobuf(std::string_view(good).substr(0, size)).ok();
@@ -316,7 +334,7 @@ TEST_CASE("nesting is bounded") {
   Json crd = json(
       R"({"kind":"CustomResourceDefinition","apiVersion":"apiextensions.k8s.io/v1","spec":{"versions":[{"schema":{}}]}})");
   crd.at("spec").at("versions").at(0).at("schema").as_object()["openAPIV3Schema"] = schema;
-  const auto decoded = decode_protobuf(encode_protobuf(crd).value());
+  const auto decoded = decode_protobuf(encode_protobuf(Object(crd)).value());
   REQUIRE_FALSE(decoded.ok());
   CHECK(decoded.error().message().find("nested too deeply") != std::string::npos);
 }

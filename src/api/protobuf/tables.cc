@@ -182,6 +182,8 @@ class Tables {
     }
     std::sort(message.fields.begin(), message.fields.end(),
               [](const auto& a, const auto& b) { return a.number < b.number; });
+    for (const Field& field : message.fields)
+      if (field.inlined) message.inlined.push_back(&field);
   }
 
   void set_scalar(Field& field, std::string_view type) {

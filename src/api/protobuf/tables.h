@@ -43,7 +43,8 @@ struct Field {
 struct Message {
   std::string_view name;
   Form form = Form::kPlain;
-  std::vector<Field> fields;  // sorted by number
+  std::vector<Field> fields;          // sorted by number
+  std::vector<const Field*> inlined;  // those of them that are
 
   const Field* by_number(std::uint64_t number) const;
 };

@@ -17,7 +17,9 @@ struct RowContext {
 struct Printer {
   std::string_view group, kind;
   std::vector<Column> columns;
+  // A printer has one of the two. The second one needs no tree, which matters for the kinds of long lists.
   void (*cells)(const RowContext& row, JsonArray& out);
+  JsonArray (*cells_from_view)(const Object& object, std::int64_t now_seconds) = nullptr;
 };
 
 void add_workload_printers(std::vector<Printer>& out);  // pods and what makes them

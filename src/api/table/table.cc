@@ -115,9 +115,11 @@ const std::vector<Column>& table_columns(const Gvk& kind) {
   return printers().of(kind).columns;
 }
 
-JsonArray table_cells(const Gvk& kind, const Json& object, std::int64_t now_seconds) {
+JsonArray table_cells(const Gvk& kind, const Object& object, std::int64_t now_seconds) {
+  const Printer& printer = printers().of(kind);
+  if (printer.cells_from_view != nullptr) return printer.cells_from_view(object, now_seconds);
   JsonArray out;
-  printers().of(kind).cells(RowContext{object, now_seconds}, out);
+  printer.cells(RowContext{object.json(), now_seconds}, out);
   return out;
 }
 

@@ -12,7 +12,7 @@ JsonArray cells(std::string_view api_version, std::string_view kind, std::string
   const auto object = parse_yaml(text);
   INFO((object.ok() ? "" : object.error().message()));
   REQUIRE(object.ok());
-  return table_cells(parse_gvk(api_version, kind), *object, kNow);
+  return table_cells(parse_gvk(api_version, kind), Object(*object), kNow);
 }
 std::string pod_status(std::string_view text) {
   const auto row = cells("v1", "Pod", text);
@@ -23,9 +23,9 @@ std::string pod_status(std::string_view text) {
 TEST_CASE("every built-in kind has as many cells as columns") {
   for (const auto& resource : builtin_resources()) {
     INFO(resource.kind);
-    CHECK(table_cells(resource.gvk(), Json(JsonObject()), kNow).size() ==
+    CHECK(table_cells(resource.gvk(), Object(Json(JsonObject())), kNow).size() ==
           table_columns(resource.gvk()).size());
-    CHECK(table_cells(resource.gvk(), Json(), kNow).size() == table_columns(resource.gvk()).size());
+    CHECK(table_cells(resource.gvk(), Object(Json()), kNow).size() == table_columns(resource.gvk()).size());
   }
 }
 
@@ -151,5 +151,6 @@ TEST_CASE("a row of Endpoints counts the pairs of addresses and ports without bu
   const Json subset{{"addresses", JsonArray(30'000, Json{{"ip", "a"}})},
                     {"ports", JsonArray(30'000, Json{{"port", 1}})}};
   const Json endpoints{{"subsets", JsonArray(1, subset)}};
-  CHECK(table_cells({"", "v1", "Endpoints"}, endpoints, 0).at(1) == "a:1,a:1,a:1 + 899999997 more...");
+  CHECK(table_cells({"", "v1", "Endpoints"}, Object(endpoints), 0).at(1) ==
+        "a:1,a:1,a:1 + 899999997 more...");
 }

@@ -94,7 +94,9 @@ class Indexer {
   bool at_field_set() const {
     if (key_ != "fieldsV1") return false;
     const std::uint32_t list = tokens_[open_].span;
-    return list != kNone && tokens_[list].key() == "managedFields";
+    // The schema of a CRD may have an object of that name, whose members are read.
+    return list != kNone && tokens_[list].kind == Token::Kind::kArray &&
+           tokens_[list].key() == "managedFields";
   }
 
   void take_opaque() {

@@ -112,10 +112,4 @@ Result<void> Reservation::require(std::size_t bytes) {
   return ok();
 }
 
-bool Reservation::try_spare(std::size_t bytes) {
-  if (charged_memory(MemoryUse::kWork) + bytes > budget_.limit_ / 32) return false;
-  add(bytes);
-  return true;
-}
-
 }  // namespace mk::apiserver

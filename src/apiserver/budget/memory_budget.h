@@ -32,6 +32,8 @@ class MemoryBudget {
 
   MemoryPressure pressure();
   bool has_room(std::size_t bytes) { return fits_below(limit_ / 10 * 9, bytes); }
+  // Whether so much memory may be kept only to save time. That ends well below the first threshold.
+  bool can_spare(std::size_t bytes) const { return bytes <= limit_ / 32 && used() < limit_ / 2; }
   // Counts and returns a 429. `what` is plural: "new objects".
   Error refuse(std::string_view what);
   // To be called every ten seconds.
@@ -59,8 +61,6 @@ class Reservation {
       : budget_(budget), charge_(MemoryUse::kWork, user_account(user)) {}
 
   Result<void> require(std::size_t bytes);
-  // For memory that only saves time: succeeds while there is plenty.
-  bool try_spare(std::size_t bytes);
   // For memory that is allocated already.
   void add(std::size_t bytes) { charge_.force(charge_.bytes() + bytes); }
   void remove(std::size_t bytes) { charge_.force(charge_.bytes() - bytes); }

@@ -12,6 +12,7 @@
 
 #include "budget/memory_budget.h"
 #include "cacher/cache_watcher.h"
+#include "cacher/encoded_items.h"
 #include "cacher/object_compressor.h"
 #include "cacher/object_table.h"
 #include "cacher/watchers.h"
@@ -133,6 +134,7 @@ class Cacher {
   // Frees the indexes that were not used since the last call.
   void drop_unused_indexes();
   MemoryBudget& budget() { return budget_; }
+  EncodedItems& encoded_items() { return encoded_items_; }
   // All of them; clients go on where they were, and are asked anew who they are.
   void end_watches();
   // What is stored, whatever the version of the resource; by its qualified name.
@@ -174,6 +176,7 @@ class Cacher {
 
   store::Store& store_;
   MemoryBudget budget_;
+  EncodedItems encoded_items_{budget_};
   const std::shared_ptr<WatchMemory> watch_memory_ = std::make_shared<WatchMemory>();
   std::unordered_map<std::string, std::unique_ptr<ResourceCache>> resources_;
   ObjectCompressor pod_compressor_, event_compressor_;

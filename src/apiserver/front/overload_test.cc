@@ -1,3 +1,5 @@
+#include <random>
+
 #include "cacher/cached_object.h"
 #include "flow/list_turns.h"
 #include "front/request_limits.h"
@@ -98,6 +100,52 @@ TEST_CASE("an object above the size limit cannot grow, but can be read, shrunk a
   CHECK(server.get(at).status == 404);
 }
 
+TEST_CASE("a dry run refuses an object that is too deep to be stored or shown in a Table") {
+  TestServer server;
+  const std::string revisions = "/apis/apps/v1/namespaces/default/controllerrevisions";
+  const auto create = [&](std::size_t depth) {
+    const std::string body = R"({"metadata":{"name":"a"},"revision":1,"data":{"x":)" +
+                             std::string(depth, '[') + std::string(depth, ']') + "}}";
+    auto request =
+        TestServer::request("POST", revisions + "?dryRun=All&includeObject=Object", body, "application/json");
+    request.headers.set("Accept", "application/cbor;as=Table;g=meta.k8s.io;v=v1");
+    return server.send(server.admin(), std::move(request)).status;
+  };
+  CHECK(create(980) == 201);
+  CHECK(create(997) == 400);
+}
+
+TEST_CASE("protobuf lists show each change, whatever earlier lists have encoded") {
+  TestServer server;
+  std::mt19937 random(1);
+  const auto change = [&](int round) {
+    const std::string name = "m" + std::to_string(random() % 150), at = kMaps + "/" + name;
+    const Json map{{"metadata", {{"name", name}, {"labels", {{"round", std::to_string(round)}}}}},
+                   {"data", {{"k", std::string(1 + random() % 4000, 'x')}}}};
+    if (server.get(at).status == 404) {
+      REQUIRE(server.post(kMaps, api::to_json(map)).status == 201);
+    } else {
+      REQUIRE((random() % 4 == 0 ? remove(server, at) : patch(server, at, api::to_json(map))) == 200);
+    }
+  };
+  const auto items = [&](const std::string& accept) {
+    const auto answer = server.get(kMaps, accept);
+    REQUIRE(answer.headers.get("Content-Type") == accept.substr(0, accept.find(';')));
+    api::JsonArray out =
+        parse_body(answer.headers.get("Content-Type"), answer.text).value().at("items").as_array();
+    for (Json& item : out)
+      for (const char* field : {"kind", "apiVersion"}) item.as_object().erase(field);
+    return out;
+  };
+  for (int round = 0; round < 8; ++round) {
+    for (int i = 0; i < (round == 0 ? 200 : round * round); ++i) change(round);
+    // In one round the server has no memory to spare.
+    server.meter->live = round == 5 ? TestServer::kMemoryLimit / 10 * 6 : 0;
+    for (const std::string form : {"", ";as=PartialObjectMetadataList;g=meta.k8s.io;v=v1"})
+      CHECK((items("application/vnd.kubernetes.protobuf" + form) == items("application/json" + form)));
+  }
+}
+
 TEST_CASE("a streamed list has the same content in every encoding") {
   TestServer server;
   const std::string protobuf = "application/vnd.kubernetes.protobuf";
@@ -176,7 +224,6 @@ TEST_CASE("one user's reservations leave room for other users") {
     CHECK(!first.require(150 << 20).ok());
     CHECK(first.require(50 << 20).ok());
     CHECK(second.require(1).error().is(Reason::kTooManyRequests));
-    CHECK(!other.try_spare(1));
     CHECK(other.require(1 << 20).ok());
   }
   CHECK(second.require(1 << 20).ok());

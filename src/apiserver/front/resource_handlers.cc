@@ -66,7 +66,7 @@ rt::Task<Result<void>> ResourceHandlers::answer(Call& call) {
 
 rt::Task<Result<void>> ResourceHandlers::send(Call& call, ResourceReply reply) {
   if (!reply.object)
-    co_return co_await answer_list(call, std::move(reply.list), registry_.cacher().budget(), list_turns_,
+    co_return co_await answer_list(call, std::move(reply.list), registry_.cacher(), list_turns_,
                                    registry_.clock());
   const api::Gvr& gvr = call.resource->gvr;
   if (reply.gone && !answers_deleted(gvr)) {

@@ -29,9 +29,9 @@ bool fills_write(const std::vector<SharedBytes>& chunks) {
 }
 
 // The event in protobuf; an object that cannot be told this way becomes an error the client sees.
-SharedBytes protobuf_frame(std::string_view type, const Json& object) {
+SharedBytes protobuf_frame(std::string_view type, const Object& object) {
   auto frame = api::encode_protobuf_watch_frame(type, object);
-  if (!frame.ok()) frame = api::encode_protobuf_watch_frame("ERROR", status_of(frame.error()));
+  if (!frame.ok()) frame = api::encode_protobuf_watch_frame("ERROR", Object(status_of(frame.error())));
   return frame.ok() ? SharedBytes(std::move(frame).value()) : SharedBytes();
 }
 
@@ -42,8 +42,8 @@ SharedBytes cbor_event(std::string_view type, Json object) {
   return api::encode_cbor(std::move(event));
 }
 
-SharedBytes encoded_event(Encoding encoding, std::string_view type, Json object) {
-  return encoding == Encoding::kCbor ? cbor_event(type, std::move(object)) : protobuf_frame(type, object);
+SharedBytes encoded_event(Encoding encoding, std::string_view type, const Object& object) {
+  return encoding == Encoding::kCbor ? cbor_event(type, object.json()) : protobuf_frame(type, object);
 }
 
 // JSON is sent as the bytes that objects are kept in.
@@ -70,14 +70,14 @@ void append_event(std::vector<SharedBytes>& chunks, Shape& shape, EventFrames& f
     chunks.push_back(kEnd);
     return;
   }
-  head.append(api::to_json(present_object(shape, object))).append("}\n");
+  head.append(present_object(shape, object).own_bytes().view()).append("}\n");
   shape.with_columns = false;
   chunks.emplace_back(std::move(head));
 }
 
 void append_error(std::vector<SharedBytes>& chunks, const Shape& shape, const Error& error) {
   if (encodes(shape)) {
-    chunks.push_back(encoded_event(shape.encoding, "ERROR", status_of(error)));
+    chunks.push_back(encoded_event(shape.encoding, "ERROR", Object(status_of(error))));
     return;
   }
   chunks.emplace_back("{\"type\":\"ERROR\",\"object\":" + api::to_json(status_of(error)) + "}\n");

@@ -134,18 +134,20 @@ struct Encoded {
 
 // A document as the client wants it; what has no protobuf form goes out in the client's next choice, or as
 // JSON where there is none: the work is done, and front.cc has refused what could be refused before.
-Encoded encode(const Call& call, const api::Json& body) {
+Encoded encode(const Call& call, const api::Object& body) {
   const Accepted* accepted = &call.accepted;
   if (accepted->encoding == Encoding::kProtobuf) {
     auto encoded = api::encode_protobuf(body);
     if (encoded.ok()) return {api::kProtobufMediaType, std::move(encoded).value()};
     accepted = accepted->otherwise.get();
   }
-  if (accepted && accepted->encoding == Encoding::kYaml)
-    return {kYamlType, too_deep_to_indent(body) ? api::to_json(body) + "\n" : api::to_yaml(body)};
-  if (accepted && accepted->encoding == Encoding::kCbor) return {api::kCborMediaType, api::encode_cbor(body)};
-  const bool pretty = call.query.flag("pretty") && !too_deep_to_indent(body);
-  return {kJsonType, (pretty ? api::to_pretty_json(body) : api::to_json(body)) + "\n"};
+  const Encoding encoding = accepted ? accepted->encoding : Encoding::kJson;
+  if (encoding == Encoding::kCbor) return {api::kCborMediaType, api::encode_cbor(body.json())};
+  const bool is_yaml = encoding == Encoding::kYaml;
+  const std::string_view type = is_yaml ? kYamlType : kJsonType;
+  if ((is_yaml || call.query.flag("pretty")) && !too_deep_to_indent(body.json()))
+    return {type, is_yaml ? api::to_yaml(body.json()) : api::to_pretty_json(body.json()) + "\n"};
+  return {type, std::string(body.own_bytes().view()) + "\n"};
 }
 
 rt::Task<> answer_encoded(Call& call, int status, Encoded encoded) {
@@ -158,7 +160,7 @@ rt::Task<> answer_encoded(Call& call, int status, Encoded encoded) {
 }  // namespace
 
 rt::Task<> answer_json(Call& call, int status, const api::Json& body) {
-  return answer_encoded(call, status, encode(call, body));
+  return answer_encoded(call, status, encode(call, api::Object(SharedBytes(api::to_json(body)))));
 }
 
 bool sends_bytes(const Call& call) {
@@ -182,7 +184,7 @@ rt::Task<> answer_object(Call& call, int status, api::Object object) {
 rt::Task<> answer_error(Call& call, Error error) {
   call.accepted.transform = Transform::kNone;
   const api::Json status = status_of(error);
-  Encoded encoded = encode(call, status);
+  Encoded encoded = encode(call, api::Object(status));
   net::Headers headers = answer_headers(call, encoded.content_type);
   if (call.unserved) headers.set(client::kUnservedHeader, "true");
   if (error.retry_after_seconds > 0) headers.set("Retry-After", std::to_string(error.retry_after_seconds));

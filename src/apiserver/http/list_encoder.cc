@@ -8,15 +8,18 @@ namespace mk::apiserver {
 
 namespace {
 
-constexpr std::size_t kPooledItems = 16;  // a shorter list is not worth a thread switch
+constexpr std::size_t kPooledItems = 16;  // a shorter slice is not worth a thread switch
 
 }  // namespace
 
-ListEncoder::ListEncoder(const Call& call, const ListResult& list, Reservation& memory)
+ListEncoder::ListEncoder(const Call& call, const ListResult& list, EncodedItems& kept)
     : form_(call, list),
       items_(list.items),
-      memory_(memory),
-      pool_(list.items.size() < kPooledItems || sends_bytes(call) ? nullptr : call.encoders),
+      kept_(kept),
+      // A kept item has its field's tag. Only one version of PartialObjectMetadataList has a protobuf form.
+      part_(call.accepted.transform == Transform::kNone ? EncodedItems::Part::kWhole
+                                                        : EncodedItems::Part::kMetadata),
+      pool_(sends_bytes(call) ? nullptr : call.encoders),
       encoding_(call.accepted.encoding),
       pretty_(call.query.flag("pretty")),
       shares_bytes_(sends_bytes(call)) {
@@ -38,12 +41,27 @@ std::string_view ListEncoder::content_type() const {
   return encoding_ == Encoding::kYaml ? "application/yaml" : "application/json";
 }
 
+// The items from `first` on that an earlier list has encoded, up to `bytes` or to the first that none has.
+std::vector<SharedBytes> ListEncoder::kept_slice(std::size_t first, std::size_t bytes) const {
+  std::vector<SharedBytes> slice;
+  for (std::size_t size = 0; first + slice.size() < items_.size() && (slice.empty() || size < bytes);) {
+    SharedBytes item = kept_.find(items_[first + slice.size()], part_);
+    if (item.empty()) break;
+    size += item.size();
+    slice.push_back(std::move(item));
+  }
+  return slice;
+}
+
 // Encodes at least one item, and further ones up to `bytes` or about a millisecond of work.
 rt::Task<Result<std::vector<SharedBytes>>> ListEncoder::encode_slice(std::size_t first,
                                                                      std::size_t bytes) const {
+  std::vector<SharedBytes> slice = protobuf_ ? kept_slice(first, bytes) : std::vector<SharedBytes>();
+  if (!slice.empty()) co_return slice;
   constexpr std::size_t kSliceItems = 64;
-  const std::size_t end = std::min(items_.size(), first + kSliceItems);
-  std::vector<SharedBytes> slice;
+  const std::size_t last = std::min(items_.size(), first + kSliceItems);
+  std::size_t end = protobuf_ ? first + 1 : last;
+  while (end < last && kept_.find(items_[end], part_).empty()) ++end;
   const auto fill = [&]() -> Result<void> {
     for (std::size_t size = 0; first + slice.size() < end && (slice.empty() || size < bytes);) {
       MK_ASSIGN(SharedBytes item, encode(first + slice.size()));
@@ -52,23 +70,24 @@ rt::Task<Result<std::vector<SharedBytes>>> ListEncoder::encode_slice(std::size_t
     }
     return ok();
   };
-  if (first > 0 && pool_ == nullptr && !shares_bytes_) co_await rt::yield();
+  rt::BlockingPool* const pool = end - first < kPooledItems ? nullptr : pool_;
+  if (first > 0 && pool == nullptr && !shares_bytes_) co_await rt::yield();
   Result<void> filled = ok();
-  co_await rt::compute(pool_, [&] { filled = fill(); });
+  co_await rt::compute(pool, [&] { filled = fill(); });
   MK_CO_TRY(std::move(filled));
+  if (protobuf_)
+    for (std::size_t i = 0; i < slice.size(); ++i) kept_.keep(items_[first + i], part_, slice[i]);
   co_return slice;
 }
 
-// The message begins with its size. Items for which there is no spare memory are encoded twice.
+// The message begins with its size. Items that are not kept are encoded twice.
 rt::Task<Result<std::string>> ListEncoder::protobuf_head() {
   std::size_t size = 0;
   for (std::size_t i = 0; i < items_.size();) {
+    if (i > 0) co_await rt::yield();
     MK_CO_ASSIGN(const auto slice, co_await encode_slice(i, kLargeBody));
-    for (const SharedBytes& item : slice) {
-      size += item.size();
-      if (ahead_.size() == i && memory_.try_spare(item.size())) ahead_.push_back(item);
-      ++i;
-    }
+    for (const SharedBytes& item : slice) size += item.size();
+    i += slice.size();
   }
   co_return protobuf_->head(size);
 }
@@ -94,15 +113,19 @@ std::string ListEncoder::tail() const {
 Result<SharedBytes> ListEncoder::encode(std::size_t index) const {
   if (shares_bytes_) return items_[index].bytes();
   const api::Object item = form_.item(items_[index]);
+  if (protobuf_) {
+    MK_ASSIGN(std::string message, protobuf_->item(item));
+    message.shrink_to_fit();
+    return SharedBytes(std::move(message));
+  }
+  if (encoding_ == Encoding::kJson && !pretty_) return item.own_bytes();
   const api::Json& json = item.json();
   std::string out;
-  if (protobuf_) {
-    MK_ASSIGN(out, protobuf_->item(json));
-  } else if (encoding_ == Encoding::kCbor) {
+  if (encoding_ == Encoding::kCbor) {
     api::append_cbor(out, json);
   } else if (encoding_ == Encoding::kYaml) {
     out = too_deep_to_indent(json) ? "- " + api::to_json(json) + "\n" : api::to_yaml(api::JsonArray(1, json));
-  } else if (pretty_ && !too_deep_to_indent(json)) {
+  } else if (!too_deep_to_indent(json)) {
     const std::string text = api::to_pretty_json(json);
     for (const std::string_view line : split(trim(text), '\n')) out.append("\n        ").append(line);
   } else {
@@ -131,12 +154,6 @@ rt::Task<Result<ListEncoder::Piece>> ListEncoder::next() {
     ++next_;
   };
   while (next_ < items_.size() && (next_ == 0 || piece.size < kLargeBody)) {
-    if (!ahead_.empty()) {
-      memory_.remove(ahead_.front().size());
-      add_item(std::move(ahead_.front()));
-      ahead_.pop_front();
-      continue;
-    }
     MK_CO_ASSIGN(auto slice, co_await encode_slice(next_, kLargeBody - std::min(kLargeBody, piece.size)));
     for (SharedBytes& item : slice) add_item(std::move(item));
   }

@@ -1,8 +1,8 @@
 #pragma once
 
-#include <deque>
 #include <optional>
 
+#include "cacher/encoded_items.h"
 #include "http/presentation.h"
 #include "mk/api/protobuf.h"
 
@@ -16,8 +16,8 @@ class ListEncoder {
     std::size_t size = 0;
   };
 
-  // `list` and `memory` outlive the encoder.
-  ListEncoder(const Call& call, const ListResult& list, Reservation& memory);
+  // `list` and `kept` outlive the encoder.
+  ListEncoder(const Call& call, const ListResult& list, EncodedItems& kept);
 
   std::string_view content_type() const;
   bool done() const { return done_; }
@@ -29,16 +29,17 @@ class ListEncoder {
   std::string head() const;
   std::string tail() const;
   Result<SharedBytes> encode(std::size_t index) const;
+  std::vector<SharedBytes> kept_slice(std::size_t first, std::size_t bytes) const;
   rt::Task<Result<std::vector<SharedBytes>>> encode_slice(std::size_t first, std::size_t bytes) const;
 
   const ListForm form_;
   const api::Objects& items_;
-  Reservation& memory_;
+  EncodedItems& kept_;
+  const EncodedItems::Part part_;
   rt::BlockingPool* const pool_;
   Encoding encoding_;
   const bool pretty_, shares_bytes_;
   std::optional<api::ProtobufList> protobuf_;
-  std::deque<SharedBytes> ahead_;  // the next items, encoded already
   std::size_t next_ = 0;
   bool done_ = false;
 };

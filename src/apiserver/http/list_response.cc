@@ -56,9 +56,9 @@ rt::Task<> until_unread(ListStream& stream, rt::Clock& clock) {
 
 }  // namespace
 
-rt::Task<Result<void>> answer_list(Call& call, ListResult list, MemoryBudget& budget, ListTurns& turns,
+rt::Task<Result<void>> answer_list(Call& call, ListResult list, Cacher& cacher, ListTurns& turns,
                                    rt::Clock& clock) {
-  Reservation memory(budget, call.user.name);
+  Reservation memory(cacher.budget(), call.user.name);
   // The reply to a deletecollection is not refused: its work is done.
   const auto reserve = [&](std::size_t bytes) {
     if (call.info.verb == "list") return memory.require(bytes);
@@ -71,7 +71,7 @@ rt::Task<Result<void>> answer_list(Call& call, ListResult list, MemoryBudget& bu
   const std::size_t buffers =
       list.items.size() * sizeof(api::Packed) + (wants_gzip(call) ? kGzipStateBytes : 0);
   if (is_long) MK_CO_TRY(reserve(buffers + 2 * kLargeBody));
-  ListEncoder encoder(call, list, memory);
+  ListEncoder encoder(call, list, cacher.encoded_items());
   ListStream stream{call, encoder, memory};
   if (is_long && !sends_bytes(call)) stream.ticket.emplace(turns, call.user.name);
   MK_CO_ASSIGN(ListEncoder::Piece piece, co_await next_piece(stream));

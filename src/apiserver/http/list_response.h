@@ -7,7 +7,7 @@
 namespace mk::apiserver {
 
 // Sends a small list at once and streams a large one. After an error nothing has been sent.
-rt::Task<Result<void>> answer_list(Call& call, ListResult list, MemoryBudget& budget, ListTurns& turns,
+rt::Task<Result<void>> answer_list(Call& call, ListResult list, Cacher& cacher, ListTurns& turns,
                                    rt::Clock& clock);
 
 }  // namespace mk::apiserver

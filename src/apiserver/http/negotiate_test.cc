@@ -78,7 +78,8 @@ TEST_CASE(
 TEST_CASE("bodies by their media type") {
   const auto pod =
       api::parse_json(R"({"kind":"Pod","apiVersion":"v1","metadata":{"name":"p"}})", own_data()).value();
-  CHECK(parse_body("application/vnd.kubernetes.protobuf", api::encode_protobuf(pod).value()).value() == pod);
+  CHECK(parse_body("application/vnd.kubernetes.protobuf", api::encode_protobuf(api::Object(pod)).value())
+            .value() == pod);
   CHECK(parse_body("application/vnd.kubernetes.protobuf", "{}").error().is(Reason::kBadRequest));
   CHECK(parse_body("application/cbor", api::encode_cbor(pod)).value() == pod);
   CHECK(parse_body("application/cbor", "").error().is(Reason::kBadRequest));

@@ -5,6 +5,7 @@
 
 #include "cacher/autoscaler_versions.h"
 #include "custom_resources/custom_resource.h"
+#include "mk/api/raw_json.h"
 #include "mk/api/table.h"
 #include "mk/api/volume_matching.h"
 
@@ -16,12 +17,20 @@ using api::JsonObject;
 
 namespace {
 
-Json partial(const Shape& shape, const api::Object& object) {
-  JsonObject out;
-  out["kind"] = "PartialObjectMetadata";
-  out["apiVersion"] = api::text(shape.meta_version);
-  out["metadata"] = api::object(object.json(), "metadata");
-  return out;
+// The forms below contain parts of the object's text as they are, so no tree is built for them.
+void append_partial(std::string& out, const Shape& shape, const api::Object& object) {
+  const SharedBytes text = object.own_bytes();
+  const std::string_view metadata = api::raw_member(text, "metadata");
+  constexpr std::size_t kAround = 100;
+  out.reserve(out.size() + metadata.size() + kAround);
+  out.append(R"({"kind":"PartialObjectMetadata","apiVersion":")").append(shape.meta_version);
+  out.append(R"(","metadata":)").append(metadata.starts_with('{') ? metadata : "{}").append("}");
+}
+
+api::Object partial(const Shape& shape, const api::Object& object) {
+  std::string out;
+  append_partial(out, shape, object);
+  return api::Object(SharedBytes(std::move(out)));
 }
 
 const std::vector<api::Column>& columns_of(const api::ResourceInfo& resource) {
@@ -29,10 +38,11 @@ const std::vector<api::Column>& columns_of(const api::ResourceInfo& resource) {
   return custom ? custom->columns() : api::table_columns(resource.gvk());
 }
 
-JsonArray cells_of(const api::ResourceInfo& resource, const Json& object, std::int64_t now) {
+JsonArray cells_of(const api::ResourceInfo& resource, const api::Object& object, std::int64_t now) {
   const auto* custom = custom_of(resource);
-  if (custom) return custom->cells(object, now);
-  if (is_old_autoscaler(object)) return api::table_cells(resource.gvk(), autoscaler_for_store(object), now);
+  if (custom) return custom->cells(object.json(), now);
+  if (resource.gvr.group == "autoscaling" && is_old_autoscaler(object.json()))
+    return api::table_cells(resource.gvk(), api::Object(autoscaler_for_store(object.json())), now);
   return api::table_cells(resource.gvk(), object, now);
 }
 
@@ -55,15 +65,15 @@ JsonArray column_definitions(const api::ResourceInfo& resource) {
   return out;
 }
 
-JsonObject table_row(const Shape& shape, const api::ResourceInfo& resource, const api::Object& object,
-                     std::int64_t now) {
-  JsonObject row;
-  row["cells"] = cells_of(resource, object.json(), now);
+std::string table_row(const Shape& shape, JsonArray cells, const api::Object& object) {
+  std::string row = R"({"cells":)" + api::to_json(Json(std::move(cells)));
+  if (shape.include_object != "None") row += R"(,"object":)";
   if (shape.include_object == "Object") {
-    row["object"] = object.json();
+    row += object.own_bytes().view();
   } else if (shape.include_object != "None") {
-    row["object"] = partial(shape, object);
+    append_partial(row, shape, object);
   }
+  row += '}';
   return row;
 }
 
@@ -86,13 +96,13 @@ JsonObject list_head(const api::ResourceInfo& resource, const ListResult& list) 
   return head;
 }
 
-Json table(const Shape& shape, const api::ResourceInfo& resource, JsonArray rows, JsonObject metadata) {
+// Of a Table, without its rows.
+JsonObject table_head(const Shape& shape, const api::ResourceInfo& resource, JsonObject metadata) {
   JsonObject out;
   out["kind"] = "Table";
   out["apiVersion"] = api::text(shape.meta_version);
   out["metadata"] = std::move(metadata);
   out["columnDefinitions"] = shape.with_columns ? Json(column_definitions(resource)) : Json();
-  out["rows"] = std::move(rows);
   return out;
 }
 
@@ -118,8 +128,8 @@ Shape::Shape(const Call& call)
       meta_version(call.accepted.meta_version),
       include_object(call.query.get("includeObject")) {}
 
-Json present_object(const Shape& shape, const api::Object& object) {
-  if (shape.resource == nullptr) return object.json();
+api::Object present_object(const Shape& shape, const api::Object& object) {
+  if (shape.resource == nullptr || shape.transform == Transform::kNone) return object;
   // Besides the resource's own kind only a Scale has columns; a Status stays what it is.
   static const api::ResourceInfo kScale = [] {
     api::ResourceInfo scale;
@@ -128,15 +138,15 @@ Json present_object(const Shape& shape, const api::Object& object) {
     return scale;
   }();
   const api::ResourceInfo& resource = object.kind() == shape.resource->kind ? *shape.resource : kScale;
-  if (object.kind() != resource.kind) return object.json();
+  if (object.kind() != resource.kind) return object;
   if (shape.transform == Transform::kPartial) return partial(shape, object);
-  if (shape.transform != Transform::kTable) return object.json();
   JsonObject metadata;
   if (const auto version = object.resource_version(); !version.empty())
     metadata["resourceVersion"] = api::text(version);
-  JsonArray rows;
-  rows.push_back(table_row(shape, resource, object, std::time(nullptr)));
-  return table(shape, resource, std::move(rows), std::move(metadata));
+  std::string out = api::to_json(table_head(shape, resource, std::move(metadata)));
+  out.pop_back();  // goes on with the rows
+  out.append(R"(,"rows":[)").append(table_row(shape, cells_of(resource, object, std::time(nullptr)), object));
+  return api::Object(SharedBytes(std::move(out.append("]}"))));
 }
 
 ListForm::ListForm(const Call& call, const ListResult& list)
@@ -145,20 +155,18 @@ ListForm::ListForm(const Call& call, const ListResult& list)
     head_["kind"] = "PartialObjectMetadataList";
     head_["apiVersion"] = api::text(shape_.meta_version);
   } else if (shape_.transform == Transform::kTable) {
-    head_ = table(shape_, *call.resource, {}, list_metadata(list)).as_object();
-    head_.erase("rows");
+    head_ = table_head(shape_, *call.resource, list_metadata(list));
     if (call.resource->gvr == api::volume::kClasses) default_class_ = api::volume::default_class(list.items);
   }
 }
 
 api::Object ListForm::item(const api::Object& object) const {
   if (shape_.transform == Transform::kNone) return object;
-  if (shape_.transform == Transform::kPartial) return api::Object(partial(shape_, object));
-  JsonObject row = table_row(shape_, *shape_.resource, object, now_);
+  if (shape_.transform == Transform::kPartial) return partial(shape_, object);
+  JsonArray cells = cells_of(*shape_.resource, object, now_);
   // Several classes may be marked as the default. Claims get one of them, and only that one is shown as it.
-  if (default_class_ && object.name() != default_class_.name())
-    row["cells"].as_array()[0] = api::text(object.name());
-  return api::Object(Json(std::move(row)));
+  if (default_class_ && object.name() != default_class_.name()) cells[0] = api::text(object.name());
+  return api::Object(SharedBytes(table_row(shape_, std::move(cells), object)));
 }
 
 bool too_deep_to_indent(const Json& value) {

@@ -16,7 +16,7 @@ struct Shape {
   std::string include_object;  // of a Table's rows
   bool with_columns = true;    // a Table in a watch names them once
 };
-api::Json present_object(const Shape& shape, const api::Object& object);
+api::Object present_object(const Shape& shape, const api::Object& object);
 
 // A list in the form that the client wants, item by item.
 class ListForm {

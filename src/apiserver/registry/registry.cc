@@ -293,6 +293,7 @@ rt::Task<Result<Written>> Registry::store_new(WriteContext& context, Json tree, 
   MK_CO_TRY(co_await admission_.validate(context, object, {}));
   if (is_taken) co_return Written{{}, false, true};
   if (context.dry_run) {
+    MK_CO_TRY(check_storable(encode_stored(object).view()));
     MK_CO_TRY(quotas_.check(context, {}, object));
     co_return Written{object, true};
   }
@@ -464,6 +465,7 @@ rt::Task<Result<Written>> Registry::store_checked(WriteContext& context, const O
                                                   const Object& object, bool is_same) {
   MK_CO_TRY(co_await check_changed(context, current, object));
   if (context.dry_run) {
+    if (!is_same) MK_CO_TRY(check_storable(encode_stored(object).view()));
     MK_CO_TRY(quotas_.check(context, current, object));
     const auto keep_revision = [&](auto& draft) {
       draft.metadata().resource_version().set(current.resource_version());

@@ -71,7 +71,8 @@ std::string request_target(const Target& target, const GetOptions& options) {
 }
 
 JsonObject local_row(const api::ResourceInfo& resource, const Json& object) {
-  return {{"cells", api::table_cells(resource.gvk(), object, std::time(nullptr))}, {"object", object}};
+  return {{"cells", api::table_cells(resource.gvk(), api::Object(object), std::time(nullptr))},
+          {"object", object}};
 }
 
 // The answer of a server that makes no Tables of this resource, as one.
