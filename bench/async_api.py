@@ -15,8 +15,9 @@ TLS.check_hostname, TLS.verify_mode = False, ssl.CERT_NONE  # the servers are on
 class Connection:
     """One kept HTTP/1.1 connection."""
 
-    def __init__(self, token: str) -> None:
+    def __init__(self, token: str, headers: dict[str, str] | None = None) -> None:
         self._token, self._open = token, False
+        self._headers = "".join(f"{name}: {value}\r\n" for name, value in (headers or {}).items())
 
     async def _send(self, method: str, path: str, body: object) -> tuple[int, int | None]:
         if not self._open:
@@ -25,7 +26,8 @@ class Connection:
         data = b"" if body is None else json.dumps(body).encode()
         kind = "json" if method != "PATCH" else "apply-patch+yaml" if "fieldManager=" in path else "merge-patch+json"
         self._writer.write(f"{method} {path} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {self._token}\r\n"
-                           f"Content-Type: application/{kind}\r\nContent-Length: {len(data)}\r\n\r\n".encode() + data)
+                           f"{self._headers}Content-Type: application/{kind}\r\nContent-Length: {len(data)}\r\n\r\n".encode()
+                           + data)
         head = (await self._reader.readuntil(b"\r\n\r\n")).lower()
         size = re.search(rb"content-length: (\d+)", head)
         return int(head[9:12]), int(size[1]) if size else None

@@ -2,14 +2,11 @@
 
 import asyncio
 import json
-import os
-import subprocess
 import time
 from collections.abc import Awaitable, Callable, Coroutine
 from typing import Any, TypeVar
 
-import load
-from async_api import PORT, Connection, for_each
+from async_api import Connection, for_each
 from control_planes import ControlPlane
 from report import percentile
 from simulated_nodes import SimulatedNodes
@@ -21,8 +18,10 @@ PODS_PER_NODE = 30
 PODS_PER_NAMESPACE = 3000
 UPDATED_MAX = 2400  # pods
 PHASE_SECONDS_MAX = 1800
-CONFIG_MAPS = "/api/v1/namespaces/default/configmaps"
-CONTAINER = {"name": "c", "image": "i", "ports": [{"containerPort": 80}],
+# What the Pod Security level "restricted" demands of a container.
+RESTRICTED = {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}, "runAsNonRoot": True, "runAsUser": 1000,
+              "seccompProfile": {"type": "RuntimeDefault"}}
+CONTAINER = {"name": "c", "image": "i", "ports": [{"containerPort": 80}], "securityContext": RESTRICTED,
              "resources": {"requests": {"cpu": "100m", "memory": "50Mi"}}}
 
 
@@ -171,44 +170,3 @@ async def scheduling(plane: ControlPlane, pods: int) -> Figures:
         return {"time, s": time.monotonic() - began, "CPU per pod, ms": (plane.cpu_seconds() - cpu) / pods * 1e3}
 
     return await beside(main(), nodes.send_heartbeats())
-
-
-async def first_requests(plane: ControlPlane) -> float:
-    """The slowest of the requests that a user sends to a server that has just started."""
-    api, slowest = Connection(plane.token), 0.0
-    for request in (api.request("GET", "/apis"), api.request("GET", "/api/v1/pods"),
-                    api.request("POST", "/api/v1/namespaces", {"metadata": {"name": "s0"}}), Deployments(30, 30).deploy(api, 0),
-                    api.request("DELETE", "/apis/apps/v1/namespaces/s0/deployments/a0")):
-        asked = time.monotonic()
-        await request
-        slowest = max(slowest, time.monotonic() - asked)
-    return slowest * 1e3
-
-
-async def load_with(plane: ControlPlane, name: str, words: list[str], connections: int = 16) -> Figures:
-    await settle(plane)
-    cpu = plane.cpu_seconds()
-    command = ["wrk", "-t1", f"-c{connections}", "-d4s", "-T10s", "-s", load.SCRIPT, f"https://127.0.0.1:{PORT}/", "--", *words]
-    done = json.loads(subprocess.check_output(command, env=dict(os.environ, BENCH_TOKEN=plane.token)).splitlines()[-1])
-    if done["refused"] or done["broken"]:
-        raise RuntimeError(f"not every request succeeded: {done}")
-    return {f"{name}: CPU, us": (plane.cpu_seconds() - cpu) / done["requests"] * 1e6,
-            f"{name}: time for 1,000, ms": done["microseconds"] / done["requests"]}
-
-
-async def requests(plane: ControlPlane, listed: int) -> Figures:
-    """wrk with 16 connections on ConfigMaps of 0.7 KB."""
-    plane.start(scheduler=False)
-    out = {"slowest of the first requests, ms": await first_requests(plane)}
-    await for_each(plane.token, listed, lambda api, number: api.request("POST", CONFIG_MAPS, load.configmap(f"map-{number}")))
-    for name, words in (("GET", load.read(CONFIG_MAPS + "/map-0")), ("LIST", load.read(CONFIG_MAPS)),
-                        ("durable CREATE", load.Write("POST", CONFIG_MAPS, load.configmap("NAME")).words)):
-        out |= await load_with(plane, name, words)
-    return out
-
-
-async def replicated(plane: ControlPlane, connections: int) -> Figures:
-    """The same creations on the first of three servers."""
-    plane.start(scheduler=False, servers=3)
-    words = load.Write("POST", CONFIG_MAPS, load.configmap("NAME")).words
-    return await load_with(plane, "durable CREATE", words, connections)

@@ -9,6 +9,7 @@ import processes
 from async_api import PORT
 from lab import programs
 from lab.wait import eventually
+from peer_etcd import etcd_program
 
 POD_RANGE = "10.64.0.0/10"
 
@@ -100,7 +101,7 @@ class Kubernetes(ControlPlane):
         members = ",".join(f"s{number}=http://127.0.0.1:{2380 + number}" for number in self._servers)
         for number in self._servers:
             client, peer = f"http://127.0.0.1:{2370 + number}", f"http://127.0.0.1:{2380 + number}"
-            self._run(programs.need("etcd"),
+            self._run(etcd_program(),
                       f"--name s{number} --data-dir etcd{number} --quota-backend-bytes 8000000000 --initial-cluster {members} "
                       f"--listen-client-urls {client} --advertise-client-urls {client} "
                       f"--listen-peer-urls {peer} --initial-advertise-peer-urls {peer}")

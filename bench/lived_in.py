@@ -8,6 +8,7 @@ from datetime import datetime, timezone
 from typing import Any
 
 from cluster import PORT, TOOLS
+from cluster_work import RESTRICTED
 from lab.client import Client
 from metered_node import MeteredNode
 
@@ -21,7 +22,7 @@ HTTP_PROBE: Json = {"httpGet": {"port": WEB_PORT, "path": "/serve"}}
 FILL_CLAIM = "umask 2; for d in $(seq 20); do mkdir /data/$d; for f in $(seq 500); do : > /data/$d/$f; done; done; "
 SCRAPED = [(KUBELET_PORT, "/metrics" + page) for page in ("", "/cadvisor", "/probes", "/resource")]
 SCRAPED += [(PORT, "/metrics")]
-TASK_SECONDS_MAX = 1800
+TASK_SECONDS_MAX = 3600
 
 
 def container(script: str, **fields: object) -> Json:
@@ -34,7 +35,7 @@ def deployment(name: str, group: str, replicas: int, pod: Json) -> Json:
         "metadata": {"labels": labels}, "spec": {"terminationGracePeriodSeconds": 1, **pod}}}}
 
 
-JOB: Json = {"template": {"spec": {"restartPolicy": "Never", "containers": [container("date")]}}}
+JOB: Json = {"template": {"spec": {"restartPolicy": "Never", "containers": [container("date", securityContext=RESTRICTED)]}}}
 
 
 def wait_for(node: MeteredNode, path: str, selector: str, holds: Callable[[list[Json]], bool]) -> list[Json]:
@@ -83,7 +84,7 @@ def create_application(node: MeteredNode, number: int) -> None:
     probe: Json = {**action, "timeoutSeconds": 9, "failureThreshold": 30}
     pod["containers"] = [container(
         (FILL_CLAIM if number < WITH_CLAIM else "") + "echo started; " + SERVE, livenessProbe=probe, readinessProbe=probe,
-        resources={"requests": {"cpu": "20m", "memory": "8Mi"}, "limits": {"memory": "128Mi"}},
+        resources={"requests": {"cpu": "20m", "memory": "8Mi"}, "limits": {"memory": "128Mi"}}, securityContext=RESTRICTED,
         volumeMounts=[{"name": each["name"], "mountPath": "/" + each["name"]} for each in pod["volumes"]])]
     node.api.create(APPS + "/deployments", deployment(name, "applications", 1, pod))
 

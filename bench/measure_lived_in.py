@@ -70,11 +70,9 @@ class Comparison:
     def rest(self) -> None:
         activities = [lived_in.Activity(node, account) for node, account in self._accounts.items()]
         self._settle()
-        daily = {node: used.over(DAY) for node, used in self._observe().items()}
-        self._add("at rest, processor", "% of a core", {node: 100 * used.processor_seconds / DAY for node, used in daily.items()})
+        self._add("at rest, processor", "% of a core",
+                  {node: 100 * used.processor_seconds / used.seconds for node, used in self._observe().items()})
         self._add("at rest, PSS", "MiB", {node: node.pss_bytes() / 2**20 for node in self._nodes})
-        self._add("at rest, written", "MB a day", {node: used.written_bytes / 1e6 for node, used in daily.items()})
-        self._add("at rest, flushes", "a day", {node: used.flushes for node, used in daily.items()})
         for activity in activities:
             activity.stop()
 

@@ -16,6 +16,7 @@ from cluster import PORT, Cluster, import_image
 from lab import programs
 from lab.client import Client, Credentials
 from lab.wait import eventually
+from peer_etcd import etcd_program
 from small_machine import SmallMachine
 
 DISK = "/var/lib/mk"
@@ -134,7 +135,7 @@ class KubernetesNode(MeteredNode):
 
     def _start_control_plane(self) -> None:
         ca, certificate, key, accounts = (self.folder / name for name in ("ca.crt", "admin.crt", "admin.key", "accounts.key"))
-        self.start_program(programs.need("etcd"), "--data-dir", f"{DISK}/etcd")
+        self.start_program(etcd_program(), "--data-dir", f"{DISK}/etcd")
         self.start_program(programs.need("kube-apiserver"), *(
             f"--etcd-servers http://127.0.0.1:2379 --advertise-address {self.host.address} --secure-port {PORT} "
             f"--authorization-mode Node,RBAC --client-ca-file {ca} --tls-cert-file {certificate} --tls-private-key-file {key} "

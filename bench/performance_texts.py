@@ -1,25 +1,27 @@
 """The measurements of performance_page.py, and the tables that it makes of their results."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import Any
 
 from cost_plot import cluster_plot
 
-PODS, SIZES = 1200, (300, 12000)
+PODS, SIZES, LISTED = 1200, (300, 12000), 1000
 STEPS = {
-    "node": "run.py --runs 3 --only lived_in --only pull",
+    "node": "run.py --runs 3 --only lived_in",
+    "writes": "run.py --runs 1 --only daily_writes",
+    "pull": "run.py --runs 3 --only pull",
     "mirrored": "mirrored.py --runs 2",
     "machine": "run.py --runs 3 --only size --only start --only memory --only pods --only throwaway",
     "cluster": f"versus.py cluster {PODS} --replicas 12 --runs 3",
     "sizes": "versus.py cluster {} --mk-alone {} --replicas 12".format(*SIZES),
-    "requests": "versus.py requests 500 --runs 3",
+    "requests": f"versus.py requests {LISTED} --runs 3",
     "replicated": "versus.py replicated 16 --runs 3",
     "gateway": "run.py --runs 5 --only gateway",
 }
 # The row's label, and the figure and the node of measure_lived_in.py.
 NODE_ROWS = (
     ("processor time at rest, with the bundled crun", "at rest, processor", "mk"),
-    ("the same with runc", "at rest, processor", "mk with runc"),
+    ("processor time at rest, with runc", "at rest, processor", "mk with runc"),
     ("memory at rest (PSS)", "at rest, PSS", "mk"),
     ("written at rest", "at rest, written", "mk"),
     ("flushes at rest", "at rest, flushes", "mk"),
@@ -30,13 +32,13 @@ NODE_ROWS = (
     ("from a program's listening until its pod is Ready", "from listening to Ready", "mk"),
     ("a rolling update of 10 such pods", "a rolling update of 10 pods", "mk"),
     ("processor time of a followed log line", "a followed log line", "mk"),
-    ("of `logs --since` in 8 MB", "logs --since in 8 MB", "mk"),
-    ("of `port-forward`", "port-forward", "mk"),
-    ("of a scrape of `/metrics/resource`", "a scrape of /metrics/resource", "mk"),
-    ("of a packet between pods", "a packet between pods", "mk"),
-    ("of a packet through a Service", "a packet through a Service", "mk"),
-    ("of a connection between pods", "a connection between pods", "mk"),
-    ("of a connection through a Service", "a connection through a Service", "mk"),
+    ("processor time of `logs --since` in 8 MB", "logs --since in 8 MB", "mk"),
+    ("processor time of `port-forward`", "port-forward", "mk"),
+    ("processor time of a scrape of `/metrics/resource`", "a scrape of /metrics/resource", "mk"),
+    ("processor time of a packet between pods", "a packet between pods", "mk"),
+    ("processor time of a packet through a Service", "a packet through a Service", "mk"),
+    ("processor time of a connection between pods", "a connection between pods", "mk"),
+    ("processor time of a connection through a Service", "a connection through a Service", "mk"),
 )
 IMAGE_SIZE = "pull, image's size"
 CLUSTER_ROWS = {
@@ -47,17 +49,30 @@ CLUSTER_ROWS = {
     "p99 of a GET during the update, ms": "rolling update: p99 of a GET, ms",
     "peak memory, MB": "peak memory, MB",
 }
-# The row's label, and the step, size and figure.
-WORK_ROWS = (
-    ("the slowest of the first requests after a start, ms", "requests", 500, "slowest of the first requests, ms"),
-    ("processor time of a GET, µs", "requests", 500, "GET: CPU, us"),
-    ("of a LIST of 500 objects", "requests", 500, "LIST: CPU, us"),
-    ("of a durable CREATE", "requests", 500, "durable CREATE: CPU, us"),
-)
-REPLICATED_ROWS = (
-    ("processor time of a durable CREATE on all servers, µs", "replicated", 16, "durable CREATE: CPU, us"),
-    ("time for 1,000 of them, ms", "replicated", 16, "durable CREATE: time for 1,000, ms"),
-)
+# The row's label, and the name in request_work.py.
+REQUEST_ROWS = {
+    "a GET of a pod": "GET of a pod",
+    f"a list of {LISTED:,} pods in protobuf, for the first time": "first LIST of pods, protobuf",
+    "that list again": "LIST of pods, protobuf",
+    "that list again, without gzip": "LIST of pods, protobuf without gzip",
+    "their metadata, for the first time": "first LIST of pods, metadata",
+    "their metadata again": "LIST of pods, metadata",
+    "their table, in one page": "LIST of pods, table",
+    "their list in JSON": "LIST of pods, JSON",
+    "their list in JSON, without gzip": "LIST of pods, JSON without gzip",
+    "ten of them by a label": "LIST of ten pods by a label",
+    "none of them by a field": "LIST of no pods by a field",
+    f"a list of {LISTED // 10} Deployments in protobuf": "LIST of Deployments, protobuf",
+    "the table of those Deployments": "LIST of Deployments, table",
+    "aggregated discovery": "discovery",
+    "the OpenAPI 3 document of `apps/v1`": "OpenAPI 3 of apps/v1",
+    "a durable CREATE of a pod in protobuf": "durable CREATE of a pod",
+    "a durable CREATE of a ConfigMap in JSON": "durable CREATE",
+}
+REPLICATED_ROWS = {
+    "processor time of a durable CREATE on all servers, µs": "durable CREATE: CPU, us",
+    "time for 1,000 of them, ms": "durable CREATE: time for 1,000, ms",
+}
 GATEWAY_CASES = {"small answers": "small", "small answers with TLS": "small, TLS", "answers of 64 KiB": "64 KiB"}
 THROWAWAY_ROWS = {"the first created object": "throwaway: start to the first object",
                   "the end, with all files removed": "throwaway: start to the end"}
@@ -81,6 +96,18 @@ def table(head: Iterable[str], rows: Iterable[Iterable[str]]) -> str:
     heads = list(head)
     lines = [f"| {' | '.join(cells)} |" for cells in (heads, *rows)]
     return "\n".join([lines[0], "|" + "---|" * len(heads), *lines[1:]])
+
+
+def extremes(rows: Iterable[Sequence[str]]) -> tuple[Sequence[str], Sequence[str]]:
+    """The rows with the lowest and the highest ratio, which is the last cell."""
+    ranked = sorted((row for row in rows if row[-1] not in ("", "-")), key=lambda row: float(row[-1]))
+    return ranked[0], ranked[-1]
+
+
+def with_extremes(head: Iterable[str], rows: Sequence[Sequence[str]]) -> str:
+    """A table, and a sentence that names its worst ratio beside its best."""
+    worst, best = extremes(rows)
+    return f'{table(head, rows)}\n\nThe worst ratio is {worst[-1]} ("{worst[0]}"), and the best is {best[-1]} ("{best[0]}").'
 
 
 class Results:
@@ -150,15 +177,18 @@ def gateway_table(results: Results) -> str:
         ours, *others = (results.median(f"{case}: rate, {proxy}") for proxy in ("gateway", "nginx", "HAProxy"))
         return label, *map(number, (ours, *others)), quotient(number(ours), number(max(others)))
 
-    return table(("requests a second", "mk", "nginx", "HAProxy", "mk / the faster one"), (
+    return with_extremes(("requests a second", "mk", "nginx", "HAProxy", "mk / the faster one"), [
         row(f"{routes}, {label}", f"{routes}, {case}")
-        for routes in ("1 route", "100 routes") for label, case in GATEWAY_CASES.items()))
+        for routes in ("1 route", "100 routes") for label, case in GATEWAY_CASES.items()])
 
 
-def work_table(results: Results, work: Iterable[tuple[str, str, int, str]]) -> str:
-    rows = ((label, results.figures(step, size)[name]) for label, step, size, name in work)
-    return table(("work", "mk", "Kubernetes", "ratio"),
-                 ((label, number(sides["mk"]), number(sides["Kubernetes"]), ratio(sides)) for label, sides in rows))
+def work_rows(figures: dict[str, dict[str, float]], names: dict[str, str]) -> list[tuple[str, ...]]:
+    return [(label, number(figures[name]["mk"]), number(figures[name]["Kubernetes"]), ratio(figures[name]))
+            for label, name in names.items()]
+
+
+def request_rows(results: Results) -> list[tuple[str, ...]]:
+    return work_rows(results.figures("requests", LISTED), {label: f"{name}: CPU, us" for label, name in REQUEST_ROWS.items()})
 
 
 def node_row(results: Results, label: str, figure: str, node: str) -> tuple[str, str, str, str]:
@@ -167,9 +197,9 @@ def node_row(results: Results, label: str, figure: str, node: str) -> tuple[str,
 
 
 def node_table(results: Results) -> str:
-    return table(("work", "mk", "Kubernetes", "ratio"), (
+    return with_extremes(("work", "mk", "Kubernetes", "ratio"), (
         *(node_row(results, *row) for row in NODE_ROWS),
-        ("of `mk doctor`, in the server", results.shown("mk doctor, the server's processor time: mk"), "", "")))
+        ("processor time of `mk doctor`, in the server", results.shown("mk doctor, the server's processor time: mk"), "", "")))
 
 
 def pull_table(results: Results) -> str:
@@ -207,14 +237,18 @@ def headline(results: Results) -> str:
 
     median, time = results.median, results.figures("cluster", PODS)["until Ready: CPU per pod, ms"]
     ready = median("first start: exec to node Ready") / 1000
+    worst_request, best_request = extremes(request_rows(results))
+    worst_of_node, _ = extremes(node_row(results, *each) for each in NODE_ROWS)
     return table(("one node with 40 pods", "mk with its crun", "Kubernetes 1.34 with containerd"), (
         row("processor time at rest", "at rest, processor", "much"),
         row("memory at rest", "at rest, PSS", "much"),
         row("writes to the disk at rest", "at rest, written", "much"),
         row("a rolling update of 10 pods", "a rolling update of 10 pods", "long"),
+        (f"mk's worst row: {worst_of_node[0]}", worst_of_node[1], f"{worst_of_node[-1]} times as much"),
     )) + (f"\n\nAn empty cluster takes {median('idle: PSS'):.0f} MiB of memory and {results.shown('stripped binary')} of disk, "
           f"and is Ready {ready:.1f} s after its first start. To deploy\n{PODS:,} pods on simulated nodes, "
-          f"Kubernetes' control plane takes {ratio(time)} times as much processor time as mk's.")
+          f"Kubernetes' control plane takes {ratio(time)} times as much processor time as mk's. For single requests of the\n"
+          f"API, it takes between {worst_request[-1]} and {best_request[-1]} times as much.")
 
 
 def plot(results: Results) -> str:
@@ -234,8 +268,8 @@ def texts(results: Results) -> dict[str, str]:
         "throwaway": throwaway_table(results),
         "sizes": cluster_table(results, "pods; nodes", {
             f"{size:,}; {size // 30:,}": ("cluster" if size == PODS else "sizes", size) for size in sorted((*SIZES, PODS))}),
-        "work": work_table(results, WORK_ROWS),
-        "replicated": work_table(results, REPLICATED_ROWS),
+        "requests": with_extremes(("processor time, µs", "mk", "Kubernetes", "ratio"), request_rows(results)),
+        "replicated": table(("work", "mk", "Kubernetes", "ratio"), work_rows(results.figures("replicated", 16), REPLICATED_ROWS)),
         "gateway": gateway_table(results),
         "mirrored": mirrored_table(results),
         "headline": headline(results),

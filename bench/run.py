@@ -26,9 +26,9 @@ sys.path.append(os.path.join(ROOT, "test", "system"))  # the laboratory: hosts i
 # Each is measure_NAME.py with run(bench).
 MEASUREMENTS = ("size", "start", "memory", "writes", "api", "watch", "many", "pods", "lived_in", "node", "store", "servers",
                 "witness", "restarts", "snapshots", "gateway", "services", "dns", "idle", "failover", "throwaway", "growth",
-                "backup", "churn", "pull", "push", "alerts", "year", "tenfold")
+                "backup", "churn", "pull", "push", "alerts", "year", "tenfold", "daily_writes")
 # The first two need containerd, and the others take long.
-ON_REQUEST = ("lived_in", "pull", "idle", "failover", "growth", "backup", "churn", "alerts", "year", "tenfold")
+ON_REQUEST = ("lived_in", "pull", "idle", "failover", "growth", "backup", "churn", "alerts", "year", "tenfold", "daily_writes")
 
 
 def parse():

@@ -4,7 +4,7 @@
   sudo bench/versus.py cluster 300 3000 9000 --mk-alone 30000 --plot cost.svg     sizes in pods
   sudo bench/versus.py writes 2400 --replicas 12                                  sizes in pods
   sudo bench/versus.py scheduling 600 2000 6000                                   sizes in pods
-  sudo bench/versus.py requests 50 500 5000                                       sizes in listed objects
+  sudo bench/versus.py requests 100 1000 10000                                    sizes in listed pods
   sudo bench/versus.py replicated 16                                              sizes in connections
   sudo bench/versus.py operator 1000                                              sizes in custom resources
 """
@@ -24,8 +24,10 @@ import run  # first, because it puts the laboratory on the path
 import cluster_work as work
 import control_planes as planes
 import operator_work
+import request_work
 from cost_plot import cluster_plot
 from lab import programs
+from peer_etcd import etcd_program
 
 
 def parse() -> argparse.Namespace:
@@ -52,7 +54,7 @@ def parse() -> argparse.Namespace:
 def measure(arguments: argparse.Namespace, size: int) -> dict[str, dict[str, float]]:
     """The medians, by figure and by control plane."""
     values: dict[str, dict[str, list[float]]] = {}
-    module = operator_work if arguments.work == "operator" else work
+    module = {"operator": operator_work, "requests": request_work, "replicated": request_work}.get(arguments.work, work)
     shape = [arguments.replicas] if arguments.work in ("cluster", "writes") else []
     for kind in ([planes.Mk, planes.Kubernetes] if size in arguments.sizes else [planes.Mk]) * arguments.runs:
         plane = kind(Path(tempfile.mkdtemp(prefix=f"{kind.name}-{size}-", dir=arguments.inside)), arguments.binary)
@@ -89,6 +91,8 @@ def main() -> int:
         raise SystemExit(f"the benchmark needs root, and mk at {arguments.binary} (--binary names another)")
     if arguments.work in ("requests", "replicated") and shutil.which("wrk") is None:
         raise SystemExit("wrk is missing; as root: apt-get install wrk")
+    if arguments.sizes:
+        etcd_program()
     programs.install()
     return int(run.run_outside(arguments, __file__))
 
