@@ -1,9 +1,9 @@
 #pragma once
 
 #include <functional>
-#include <map>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "mk/base/bytes.h"
 #include "mk/rt/blocking.h"
@@ -16,17 +16,21 @@ class OpenApiDocuments {
   // Returns nullopt if there is no such document. It must own all that it reads.
   using Build = std::function<std::optional<std::string>()>;
 
-  // Builds the document for each request.
-  rt::Task<std::optional<SharedBytes>> build(Build document);
-  // Builds the document `name` once for each `tag`, and keeps the newest one compressed.
-  rt::Task<std::optional<SharedBytes>> cached(std::string name, std::string tag, Build document);
+  enum class Form { kPlain, kGzip };
+  static constexpr std::size_t kKeptMax = 32;
+
+  // Builds the document `name` once for each `tag`. The documents that were used last are kept as gzip.
+  rt::Task<std::optional<SharedBytes>> get(std::string name, std::string tag, Form form, Build document);
 
  private:
   struct Kept {
-    std::string tag;
-    SharedBytes packed;
+    std::string name, tag;
+    SharedBytes gzip;
   };
-  std::map<std::string, Kept> kept_;  // only the thread uses it
+  std::optional<SharedBytes> find_or_build(const std::string& name, const std::string& tag,
+                                           const Build& document);
+
+  std::vector<Kept> kept_;  // the last used one last; only the thread uses it
   rt::BlockingPool thread_{1};
 };
 

@@ -24,13 +24,18 @@ Error no_such_path() {
 
 // An answer that clients cache by its tag (RFC 9110 section 8.8.3); without a body: they have it already.
 rt::Task<> answer_tagged(Call& call, std::string content_type, std::string tag,
-                         std::optional<SharedBytes> body) {
+                         std::optional<SharedBytes> body,
+                         OpenApiDocuments::Form form = OpenApiDocuments::Form::kPlain) {
   net::Headers headers = answer_headers(call, content_type);
   headers.set("ETag", tag);
   headers.add("Vary", "Accept");
   call.status = body ? 200 : 304;
   std::vector<SharedBytes> chunks;
   if (body) chunks.emplace_back(std::move(*body));
+  if (form == OpenApiDocuments::Form::kGzip) {
+    headers.set("Content-Encoding", "gzip");
+    headers.add("Vary", "Accept-Encoding");
+  }
   (void)co_await send_body(call, call.status, std::move(headers), std::move(chunks));
 }
 
@@ -123,21 +128,23 @@ rt::Task<> Paths::openapi(Call& call) {
     co_await answer_tagged(call, type, tag, std::nullopt);
     co_return;
   }
+  using Form = OpenApiDocuments::Form;
+  const Form form = wants_gzip(call) && path != "/openapi/v3" ? Form::kGzip : Form::kPlain;
   std::optional<SharedBytes> document;
   if (path == "/openapi/v2") {
     const OpenApiDocuments::Build build = [extra = definitions_.openapi_with_schemas(""), protobuf] {
       return protobuf ? api::openapi_v2_protobuf(extra()) : api::openapi_v2(extra());
     };
-    document = co_await openapi_.cached(type, tag, build);
+    document = co_await openapi_.get(path + " " + type, tag, form, build);
   } else if (path == "/openapi/v3") {
     document = SharedBytes(api::openapi_v3_index(definitions_.openapi()));
   } else if (!group_version.empty()) {
     const OpenApiDocuments::Build build = [extra = definitions_.openapi_with_schemas(group_version),
                                            group_version] { return api::openapi_v3(group_version, extra()); };
-    document = co_await openapi_.build(build);
+    document = co_await openapi_.get(path, tag, form, build);
   }
   if (document) {
-    co_await answer_tagged(call, type, tag, std::move(document));
+    co_await answer_tagged(call, type, tag, std::move(document), form);
   } else {
     co_await answer_error(call, no_such_path());
   }

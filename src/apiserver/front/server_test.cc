@@ -1,6 +1,7 @@
 #include <set>
 
 #include "mk/base/strings.h"
+#include "mk/net/gzip.h"
 #include "testing/test_server.h"
 
 using namespace mk;
@@ -443,6 +444,12 @@ TEST_CASE("discovery, aggregated and not, and OpenAPI with ETags") {
     const auto same = server.send(server.admin(), again);
     CHECK(same.status == 304);
     CHECK(same.text.empty());
+    auto compressed = TestServer::request("GET", path, "", "", accept);
+    compressed.headers.set("Accept-Encoding", "gzip");
+    const auto packed = server.send(server.admin(), compressed);
+    std::string text = packed.headers.has("Content-Encoding") ? "" : packed.text;
+    CHECK((!text.empty() || net::GzipReader().read(packed.text, text).ok()));
+    CHECK((text == answer.text));
   }
   CHECK(api::str(server.get("/apis", accept).json(), "kind") == "APIGroupDiscoveryList");
 }

@@ -120,7 +120,7 @@ rt::Task<Result<void>> send_body(Call& call, int status, net::Headers headers,
   call.sent = size;
   // A large response is charged to its user, which limits how many wait for their clients.
   if (size >= kLargeBody) call.seats = Seats();
-  if (size < kLargeBody || !wants_gzip(call))
+  if (size < kLargeBody || !wants_gzip(call) || headers.has("Content-Encoding"))
     return call.exchange->respond(status, std::move(headers), std::move(chunks));
   return send_gzipped(call, status, std::move(headers), std::move(chunks));
 }
