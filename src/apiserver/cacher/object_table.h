@@ -10,7 +10,8 @@
 namespace mk::apiserver {
 
 // The current objects of one resource, in the order of namespace and name. The first list that selects by the
-// value of a label or of a field builds an index for it, which takes 48 bytes for each object.
+// value of a label or of a field builds an index for it, which takes 48 bytes for each object and about 150
+// for each distinct value.
 class ObjectTable {
  public:
   struct Entry {
