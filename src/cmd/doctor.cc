@@ -66,7 +66,7 @@ rt::Task<> run_examination(const AdminFlags& flags, std::string server, doctor::
   doctor::Cluster& cluster = examination.cluster();
   cluster.start_method = node::start_method(flags.options().data_dir);
   // These come first, because a server's copies of them are written for a reader on another machine.
-  cluster.add("health", doctor::findings_json(examine_this_machine(flags)));
+  cluster.add("health", doctor::findings_for_mk(examine_this_machine(flags)));
   if (auto read = co_await examination.read(); !read.ok())
     fail("doctor", std::move(read).error().wrap(server));
   auto ask_others = [&] { add_other_servers(flags.kubeconfig(), cluster); };  // nothing cancels this task

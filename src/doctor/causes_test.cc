@@ -276,6 +276,30 @@ TEST_CASE("A server's finding is read from an earlier, this and a later release"
   CHECK(doctor::finding_from_json(doctor::findings_json({later}).at(0)) == later);
 }
 
+TEST_CASE("A server's advice reads as it would on that server, and names the reader's cluster", "[doctor]") {
+  const AdviceReader reader{"/site.yaml", "shop", "van", StartMethod::kTerminal};
+  const auto sent = [](const Advice& advice) {
+    return doctor::findings_for_mk({Finding("machine van", "DiskFull", "w", advice)}).at(0);
+  };
+  const AdviceStep hold = AdviceStep::on_cluster("mk source hold {}", {"a && b    # c"});
+  for (const AdviceStep& step :
+       {hold, AdviceStep::on_machine("mk volume list"), AdviceStep::start_mk(), AdviceStep::stop_mk(),
+        AdviceStep::restart_mk(), AdviceStep::show_status(), AdviceStep::show_log()}) {
+    for (const StartMethod method : {StartMethod::kSystemd, StartMethod::kOpenRc, StartMethod::kContainer}) {
+      for (const char* where : {"", "van", "another"}) {
+        Advice advice = Advice::decision({step, hold}, "on a good day, if so").on(where);
+        advice.start_method = method;
+        CHECK(doctor::finding_from_json(sent(advice)).advice == advice);
+      }
+    }
+  }
+  api::Json item = sent(Advice::next_step(AdviceStep::on_cluster("mk alert test")));
+  const auto line = [&] { return render(doctor::finding_from_json(item).advice, reader).line(); };
+  CHECK(line() == "mk alert test --kubeconfig /site.yaml --context shop");
+  item.at("advice").at("steps").at(0).at("kind") = "of a later release";
+  CHECK(line() == "mk alert test");
+}
+
 TEST_CASE("Only a finding's output has the values of variables and the arguments of a probe", "[doctor]") {
   const std::string failed =
       R"(, status: {containerStatuses: [{name: c, state: {waiting: {reason: RunContainerError,

@@ -11,6 +11,8 @@ namespace mk::doctor {
 
 // The items of `mk doctor -o json` and of kHealthPath.
 api::JsonArray findings_json(const std::vector<Finding>& findings, const AdviceReader& reader = {});
+// The same for another process of mk. The advice stays typed, so that process can render it for its reader.
+api::JsonArray findings_for_mk(const std::vector<Finding>& findings);
 // Reads such an item of any release, without its objects and consequences. Its command is taken as it is, so
 // the item must come from a server or from this machine.
 Finding finding_from_json(const api::Json& item);

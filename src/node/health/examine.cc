@@ -203,7 +203,7 @@ api::Json server_health(const instance::Options& options, std::int64_t now_secon
         (each.about.starts_with("machine ") || !std::ranges::all_of(each.advice.steps, calls_api)))
       each.advice.where = instance::host_name();
   }
-  return api::JsonObject{{"items", doctor::findings_json(findings)},
+  return api::JsonObject{{"items", doctor::findings_for_mk(findings)},
                          {"startMethod", api::text(to_string(method))}};
 }
 

@@ -23,7 +23,7 @@ void publish_faults() {
   });
   observe_problems([](const std::vector<Finding>& findings) {
     instance::set_health_note(instance::HealthNote::kProblems,
-                              findings.empty() ? "" : api::to_json(doctor::findings_json(findings)));
+                              findings.empty() ? "" : api::to_json(doctor::findings_for_mk(findings)));
   });
 }
 
