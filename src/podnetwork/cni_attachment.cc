@@ -46,7 +46,7 @@ std::vector<std::string> environment(const std::string& programs, std::string_vi
 std::string reason_of(const rt::ProcessResult& result) {
   if (result.timed_out) return "it timed out after " + std::to_string(kPatience.count()) + " s";
   std::string out;
-  if (const auto json = api::parse_json(result.out, own_data()); json.ok()) {
+  if (const auto json = api::parse_json(result.out, {limits::kPluginOutput, "CNI plugins"}); json.ok()) {
     out = api::str(*json, "msg");
     if (const auto details = api::str(*json, "details"); !details.empty())
       out += (out.empty() ? "" : "; ") + std::string(details);
@@ -130,7 +130,7 @@ Result<void> connect(const std::string& programs, Attachment& attachment) {
     const Json request = make_request(attachment.network, plugin, attachment.capabilities, result);
     MK_ASSIGN(const std::string said,
               run(programs, plugin, environment(programs, "ADD", attachment), request));
-    auto parsed = api::parse_json(said, own_data());
+    auto parsed = api::parse_json(said, {limits::kPluginOutput, "CNI plugins"});
     if (!parsed.ok())
       return std::move(parsed).error().wrap("the answer of plugin " + std::string(api::str(plugin, "type")));
     result = std::move(*parsed);

@@ -73,12 +73,12 @@ rt::Task<Result<api::Json>> RegistryService::ask_for_copy(std::string address, s
   options.base_url = "https://" + address;
   options.connect_timeout = std::chrono::seconds(5);
   options.request_timeout = std::chrono::seconds(20);
-  MK_CO_ASSIGN(const auto http,
-               net::make_http_client(server_.loop, server_.clock, std::move(options), own_data()));
+  MK_CO_ASSIGN(const auto http, net::make_http_client(server_.loop, server_.clock, std::move(options),
+                                                      {limits::kNodeResponse, "the registry"}));
   net::Request question("POST", std::string(runtime::kPushPath) + "/copies");
   question.body = std::move(request);
   MK_CO_ASSIGN(const std::string answer, co_await client::body_of(*http, std::move(question)));
-  co_return api::parse_json(answer, own_data());
+  co_return api::parse_json(answer, {limits::kNodeResponse, "the registry"});
 }
 
 rt::Task<> RegistryService::note_copy(std::string address, std::string request, Copies& copies) {

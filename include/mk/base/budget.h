@@ -35,11 +35,14 @@ inline constexpr Limit kServiceResponse{
 inline constexpr Limit kChannelResponse{"a release channel's response", 4 * kMiB, 100'000};
 inline constexpr Limit kDestinationResponse{"an S3 response, or an unencrypted file of a backup destination",
                                             4 * kMiB, 100'000, 64};
+inline constexpr Limit kPluginOutput{"the output of a CNI plugin or of a credential plugin", 4 * kMiB,
+                                     100'000, 64};
 inline constexpr Limit kManifestDownload{"a manifest that `mk kubectl` downloads", 64 * kMiB, SIZE_MAX};
 
-inline constexpr const Limit* kAll[] = {
-    &kRegistryResponse,  &kImageDocument,   &kNodeResponse,    &kWebhookResponse,     &kWebhookPatch,
-    &kExtensionResponse, &kServiceResponse, &kChannelResponse, &kDestinationResponse, &kManifestDownload};
+inline constexpr const Limit* kAll[] = {&kRegistryResponse, &kImageDocument,   &kNodeResponse,
+                                        &kWebhookResponse,  &kWebhookPatch,    &kExtensionResponse,
+                                        &kServiceResponse,  &kChannelResponse, &kDestinationResponse,
+                                        &kPluginOutput,     &kManifestDownload};
 
 }  // namespace limits
 

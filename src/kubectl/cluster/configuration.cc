@@ -207,7 +207,7 @@ Result<void> ask_credential_plugin(const Json& plugin, pki::Kubeconfig& config) 
     return Error(Reason::kUnauthorized, "getting credentials: exec: executable " + command.argv[0] +
                                             " failed with exit code " + std::to_string(done.exit_code) +
                                             "\n" + std::string(trim(done.err)));
-  auto answer = api::parse_json(done.out, own_data());
+  auto answer = api::parse_json(done.out, {limits::kPluginOutput, ""});
   if (!answer.ok()) return std::move(answer).error().wrap("getting credentials: decoding stdout");
   config.token = api::str(*answer, "status.token");
   config.client_certificate_pem = api::str(*answer, "status.clientCertificateData");

@@ -115,7 +115,7 @@ bool fits_image(std::string_view pattern, std::string_view image) {
 
 Result<ProvidedCredentials> parse_provided(const CredentialProvider& provider, std::string_view answer,
                                            std::string_view image) {
-  MK_ASSIGN(const api::Json json, api::parse_json(answer, own_data()));
+  MK_ASSIGN(const api::Json json, api::parse_json(answer, {limits::kPluginOutput, "credential providers"}));
   if (api::str(json, "kind") != "CredentialProviderResponse" ||
       api::str(json, "apiVersion") != provider.api_version)
     return Error(Reason::kInvalid,
