@@ -6,6 +6,7 @@
 
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/base/utf8.h"
 #include "mk/cmd/shell_words.h"
 
 namespace mk::cmd {
@@ -35,9 +36,8 @@ std::string_view command_args(std::string_view script) {
 // The lines NAME=VALUE of a file, without comments and with continued lines joined.
 std::vector<std::pair<std::string, std::string>> assignments_in(const std::string& path) {
   std::string text = read_file(path).value_or("") + "\n\n", whole;
-  if (text.starts_with("\xEF\xBB\xBF")) text.erase(0, 3);
   std::vector<std::pair<std::string, std::string>> out;
-  for (auto line : split(text, '\n')) {
+  for (auto line : split(without_byte_order_mark(text), '\n')) {
     line = trim(line);
     if (line.starts_with('#') || line.starts_with(';')) continue;
     whole += line;

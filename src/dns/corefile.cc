@@ -7,6 +7,7 @@
 #include "message.h"
 #include "mk/base/ip.h"
 #include "mk/base/strings.h"
+#include "mk/base/utf8.h"
 
 namespace mk::dns {
 namespace {
@@ -108,8 +109,8 @@ void add_reverse_zones(const IpRange& range, std::vector<std::string>& out) {
 }  // namespace
 
 Result<std::vector<Directive>> parse_corefile(std::string_view text) {
-  constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF", kNoBreakSpace = "\xC2\xA0";
-  if (text.starts_with(kByteOrderMark)) text.remove_prefix(kByteOrderMark.size());
+  constexpr std::string_view kNoBreakSpace = "\xC2\xA0";
+  text = without_byte_order_mark(text);
   if (text.find('\0') != std::string_view::npos) return Error(Reason::kInvalid, "1: the text is not UTF-8");
   std::string plain = replace_all(std::string(text), kNoBreakSpace, "  ");
   if (plain.find('\n') == std::string::npos) std::replace(plain.begin(), plain.end(), '\r', '\n');

@@ -5,13 +5,14 @@
 #include "mk/api/resource.h"
 #include "mk/base/c_string.h"
 #include "mk/base/strings.h"
+#include "mk/base/utf8.h"
 #include "mk/pki/certificate.h"
 
 namespace mk::migration {
 
 Result<std::vector<K3sObject>> acme_secrets(std::string_view acme_json) {
   std::vector<K3sObject> out;
-  if (acme_json.starts_with("\xEF\xBB\xBF")) acme_json.remove_prefix(3);
+  acme_json = without_byte_order_mark(acme_json);
   if (trim(acme_json).empty()) return out;  // Traefik creates the file before it has a certificate
   const auto resolvers = api::parse_json(acme_json, own_data());
   if (!resolvers.ok() || !resolvers->is_object())

@@ -15,6 +15,13 @@ inline bool is_valid_utf8(std::string_view text) {
 // Replaces each byte that is not part of a valid character with U+FFFD, as Go's encoding/json does.
 std::string to_valid_utf8(std::string_view text);
 
+inline constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
+
+// Windows' editors write that mark at the start of a file.
+inline std::string_view without_byte_order_mark(std::string_view text) {
+  return text.substr(text.starts_with(kByteOrderMark) ? kByteOrderMark.size() : 0);
+}
+
 // Requires a code point up to U+10FFFF.
 void append_utf8(std::string& out, char32_t code_point);
 

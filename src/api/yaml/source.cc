@@ -12,7 +12,6 @@
 namespace mk::api {
 namespace {
 
-constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
 // Placeholders from the private use area. A byte that is not UTF-8 is harmless in a comment. Kubernetes'
 // parser accepts two things that libyaml rejects: a colon before a flow indicator ("[fd00::, b]"), and the
 // escape \' in double quotes.
@@ -33,13 +32,6 @@ std::optional<WideEncoding> wide_encoding(std::string_view bytes) {
   if (bytes.starts_with("\xFE\xFF") || bytes[0] == '\0') return WideEncoding{2, true};
   if (bytes.starts_with("\xFF\xFE") || bytes[1] == '\0') return WideEncoding{2, false};
   return std::nullopt;
-}
-
-void append_code_point(std::string& out, std::uint32_t point) {
-  const int more = point < 0x80 ? 0 : point < 0x800 ? 1 : point < 0x10000 ? 2 : 3;
-  constexpr std::uint32_t kLeads[] = {0, 0xc0, 0xe0, 0xf0};
-  out += static_cast<char>(kLeads[more] | point >> (6 * more));
-  for (int i = more - 1; i >= 0; --i) out += static_cast<char>(0x80 | (point >> (6 * i) & 0x3f));
 }
 
 Result<std::string> wide_to_utf8(std::string_view bytes, WideEncoding encoding) {
@@ -64,7 +56,7 @@ Result<std::string> wide_to_utf8(std::string_view bytes, WideEncoding encoding) 
         line += out[at] == '\n' || (out[at] == '\r' && out[at + 1] != '\n');
       return yaml_error(line, fmt::format("invalid UTF-{}", 8 * encoding.width));
     }
-    append_code_point(out, point);
+    append_utf8(out, point);
   }
   return out;
 }

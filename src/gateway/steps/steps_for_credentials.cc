@@ -3,6 +3,7 @@
 #include <set>
 
 #include "mk/base/strings.h"
+#include "mk/base/utf8.h"
 #include "mk/pki/public_key.h"
 #include "mk/pki/web_clients.h"
 #include "steps/step.h"
@@ -134,8 +135,7 @@ struct ClientCertificates {
 
 Result<Step> make_step(const spec::BasicAuth& given) {
   auto auth = std::make_shared<BasicAuth>();
-  std::string_view users = given.users;
-  if (users.starts_with("\xEF\xBB\xBF")) users.remove_prefix(3);
+  const std::string_view users = without_byte_order_mark(given.users);
   int number = 0;
   for (const std::string_view line : split(users, '\n')) {
     ++number;

@@ -14,6 +14,7 @@
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
 #include "mk/base/sys.h"
+#include "mk/base/utf8.h"
 #include "mk/pki/certificate.h"
 #include "patch/three_way.h"
 #include "print/go_json.h"
@@ -60,10 +61,8 @@ struct DataFlags {
   // Lines of NAME=value; a name alone takes its value from the environment.
   static Result<void> add_variables(const std::string& path,
                                     std::vector<std::pair<std::string, std::string>>& out) {
-    constexpr std::string_view kMark = "\xEF\xBB\xBF";  // as Windows' editors write it
     MK_ASSIGN(const std::string text, read_file(path));
-    for (std::string_view line : split(text, '\n')) {
-      if (line.data() == text.data() && line.starts_with(kMark)) line.remove_prefix(kMark.size());
+    for (std::string_view line : split(without_byte_order_mark(text), '\n')) {
       if (line.ends_with('\r')) line.remove_suffix(1);
       line.remove_prefix(std::min(line.find_first_not_of(" \t"), line.size()));
       if (line.empty() || line[0] == '#') continue;
