@@ -39,7 +39,7 @@ TEST_CASE("objects are read in the form and the version in which they were store
   const auto json = api::parse_yaml(
       "{apiVersion: batch/v1, kind: CronJob, metadata: {name: nightly, namespace: shop}, spec: {schedule: "
       "'0 0 * * *'}}");
-  std::string stored = api::encode_protobuf(*json).value();
+  std::string stored = api::encode_protobuf(api::Object(*json)).value();
   // As a cluster had it that was there before batch/v1: the same fields behind another version.
   migration::Message envelope;
   REQUIRE(envelope.read(std::string_view(stored).substr(4)));
